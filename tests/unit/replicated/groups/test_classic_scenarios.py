@@ -9,7 +9,7 @@ import pytest
 from group_scenario import GroupScenario
 from scenarios import check_scenario
 
-SCENARIOS = Path(__file__).parents[4] / "scenarios" / "groups"
+SCENARIOS = Path(__file__).parents[3] / "scenarios" / "groups"
 
 
 @pytest.mark.parametrize("path", sorted(SCENARIOS.glob("*.txt")), ids=lambda path: path.stem)

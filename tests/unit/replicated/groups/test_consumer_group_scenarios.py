@@ -9,7 +9,7 @@ import pytest
 from consumer_group_scenario import ConsumerGroupScenario
 from scenarios import check_scenario
 
-SCENARIOS = Path(__file__).parents[4] / "scenarios" / "consumer_groups"
+SCENARIOS = Path(__file__).parents[3] / "scenarios" / "consumer_groups"
 
 
 @pytest.mark.parametrize("path", sorted(SCENARIOS.glob("*.txt")), ids=lambda path: path.stem)
