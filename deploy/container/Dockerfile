@@ -1,4 +1,4 @@
-# An image for brokers, controllers and nodes of both roles, in place of Apache Kafka's. See docs/containers.md.
+# A replacement for Apache Kafka's image. It runs a broker, a controller, or both. See docs/containers.md.
 # From the root of a checkout: docker build -f deploy/container/Dockerfile -t barnabas .
 
 ARG BASE=debian:trixie-slim
@@ -26,10 +26,10 @@ COPY --chown=appuser:appuser deploy/container/kafka /opt/kafka
 
 ENV PATH=/opt/barnabas/bin:/opt/kafka/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 USER appuser
-# Clients; health, status and metrics.
+# 9092 is for clients, and 9292 for health, status and metrics.
 EXPOSE 9092 9292
 VOLUME ["/etc/kafka/secrets", "/var/lib/kafka/data", "/mnt/shared/config"]
-# A node that recovers its logs is not healthy yet.
+# A node is not healthy until it has recovered its logs.
 HEALTHCHECK --interval=5s --timeout=5s --start-period=10m \
     CMD ["/opt/barnabas/bin/python", "-P", "-m", "barnabas.cli.container", "health"]
 CMD ["/etc/kafka/docker/run"]

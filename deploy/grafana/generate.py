@@ -1,6 +1,6 @@
-"""Writes the dashboards beside this file: `python deploy/grafana/generate.py`. Import the JSON files into Grafana.
+"""Writes the dashboards next to this file: `python deploy/grafana/generate.py`. Import the JSON files into Grafana.
 
-Each panel is a line here: its title, its unit, and its queries by legend. `$instance` stands for the chosen nodes.
+Each panel is a tuple of its title, its unit, and its queries keyed by legend. `$instance` is the selected nodes.
 """
 
 from __future__ import annotations
@@ -236,7 +236,7 @@ DASHBOARDS = {
 
 
 def dashboard(name: str, panels: Sequence[Panel]) -> dict[str, Any]:
-    """In Grafana's format."""
+    """The dashboard in Grafana's JSON format."""
     width = 24 // _COLUMNS
     of_each_node = "barnabas_registry_ready" if name == "registry" else "barnabas_metadata_offset"
     return {

@@ -1,4 +1,4 @@
-# The cluster's id, for its whole life. `barnabas format --random-cluster-id` makes one.
+# The cluster id, which must never change. `barnabas format --random-cluster-id` generates one.
 clusterId: ""
 
 # The image that deploy/container builds.
@@ -8,33 +8,33 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Settings for all nodes, by Kafka's names. Write large numbers as text: "10000000000".
-# The chart sets replication factors by itself: three copies if there are three brokers, fewer if there are fewer.
+# Settings for all nodes, using Kafka's names. Quote large numbers: "10000000000".
+# The chart sets the replication factors to 3, or to the number of brokers if there are fewer.
 settings: {}
 
 controllers:
   # 1, 3 or 5. It cannot be changed later.
   replicas: 3
-  # Whether a controller formats a new disk. Set this to false after the first start: a controller that has lost its
-  # disk must not vote (docs/operations.md).
+  # Whether a controller formats a new disk. Set this to false after the first start, because a controller that has
+  # lost its disk must not vote (docs/operations.md).
   formatNewDisks: true
   settings: {}
   storage:
-    # You can raise this later if the storage class allows it. Lowering it is refused.
+    # You can raise this later if the storage class allows it. You cannot lower it.
     size: 10Gi
-    # None: the default class.
+    # null selects the default storage class.
     className: null
   resources:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 1Gi}
-  # May controllers share a host? `required`: never. `preferred`: only if there is no other, as on a laptop.
+  # May controllers share a host? `required`: never. `preferred`: only if no other is free, as on a laptop.
   antiAffinity: required
   nodeSelector: {}
   tolerations: []
   podAnnotations: {}
 
 brokers:
-  # More can be added later. Before you remove one, empty it with `barnabas broker drain`: the last one goes first.
+  # You can add more later. Before you lower this, empty the highest-numbered broker with `barnabas broker drain`.
   replicas: 3
   settings: {}
   storage:
@@ -42,24 +42,24 @@ brokers:
     className: null
   resources:
     requests: {cpu: 500m, memory: 1Gi}
-    # Memory also holds what was read and written recently (the page cache).
+    # The limit includes the page cache, which holds recently read and written data.
     limits: {memory: 4Gi}
   antiAffinity: required
   nodeSelector: {}
   tolerations: []
   podAnnotations: {}
 
-# A listener for clients outside of the Kubernetes cluster. Each broker gets a service of its own.
+# A listener for clients outside the Kubernetes cluster. Each broker gets its own Service.
 outside:
   enabled: false
   # LoadBalancer or NodePort.
   type: LoadBalancer
   # The address of each broker for these clients. $(INDEX) stands for the broker's number.
   host: broker-$(INDEX).kafka.example.com
-  # With NodePort, each broker needs a port of its own: "3109$(INDEX)".
+  # With NodePort, each broker needs its own port: "3109$(INDEX)".
   port: "9094"
-  # Of the services, for example external-dns.alpha.kubernetes.io/hostname: broker-$(INDEX).kafka.example.com
+  # For the Services, for example external-dns.alpha.kubernetes.io/hostname: broker-$(INDEX).kafka.example.com
   annotations: {}
 
-# The domain of names in the Kubernetes cluster.
+# The DNS domain of the Kubernetes cluster.
 clusterDomain: cluster.local

@@ -1,8 +1,8 @@
-# Alerts for a cluster of Barnabas. docs/alerts.md says what each one means, and what to do.
+# Alerts for a Barnabas cluster. docs/alerts.md says what each one means, and what to do.
 #
 #   rule_files: [alerts.yml]
 #
-# The limits suit most clusters. Change those of lag, skew and slow requests to what is normal for yours.
+# The thresholds suit most clusters. Adjust the ones for lag, skew and slow requests to fit yours.
 groups:
   - name: barnabas
     rules:

@@ -1,10 +1,10 @@
-{{/* The beginning of all names. */}}
+{{/* The prefix of all resource names. */}}
 {{- define "barnabas.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) (contains .Chart.Name .Release.Name) -}}
 {{- $name | trunc 40 | trimSuffix "-" -}}
 {{- end -}}
 
-{{/* Labels by which services and others find the pods of a role: (list $ "broker"). */}}
+{{/* Labels that select the pods of a role. Call with (list $ "broker"). */}}
 {{- define "barnabas.selector" -}}
 app.kubernetes.io/name: {{ (index . 0).Chart.Name }}
 app.kubernetes.io/instance: {{ (index . 0).Release.Name }}
@@ -18,13 +18,13 @@ app.kubernetes.io/managed-by: {{ (index . 0).Release.Service }}
 helm.sh/chart: {{ (index . 0).Chart.Name }}-{{ (index . 0).Chart.Version }}
 {{- end -}}
 
-{{/* The domain of the pods of a role. */}}
+{{/* The DNS domain of a role's pods. */}}
 {{- define "barnabas.domain" -}}
 {{- $root := index . 0 -}}
 {{ include "barnabas.name" $root }}-{{ index . 1 }}.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}
 {{- end -}}
 
-{{/* All controllers, as controller.quorum.voters names them. Their ids are 1000, 1001, ... */}}
+{{/* All controllers, in the format of controller.quorum.voters. Their ids are 1000, 1001, ... */}}
 {{- define "barnabas.voters" -}}
 {{- $voters := list -}}
 {{- range $index := until (int .Values.controllers.replicas) -}}
@@ -34,7 +34,7 @@ helm.sh/chart: {{ (index . 0).Chart.Name }}-{{ (index . 0).Chart.Version }}
 {{- join "," $voters -}}
 {{- end -}}
 
-{{/* The properties file of a role: what the chart sets, below the settings of the values. */}}
+{{/* A role's properties file. Settings from the values override the chart's own. */}}
 {{- define "barnabas.properties" -}}
 {{- $root := index . 0 -}}
 {{- $role := index . 1 -}}
@@ -70,7 +70,7 @@ helm.sh/chart: {{ (index . 0).Chart.Name }}-{{ (index . 0).Chart.Version }}
 {{- range $name, $value := $more }}{{ $_ := set $settings $name $value }}{{ end }}
 {{- end }}
 {{- range $name, $value := $settings }}
-{{- /* Numbers come as floating points, and would be written as 1e+09. */}}
+{{- /* Numbers arrive as floats, and would otherwise be written as 1e+09. */}}
 {{ $name }}={{ if and (kindIs "float64" $value) (eq (floor $value) $value) }}{{ int64 $value }}{{ else }}{{ $value }}{{ end }}
 {{- end }}
 {{- end -}}

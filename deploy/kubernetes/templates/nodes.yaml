@@ -1,4 +1,4 @@
-{{- /* Controllers and brokers differ in their settings and in the names that they tell others. */ -}}
+{{- /* Controllers and brokers differ in their settings and in the names that they advertise. */ -}}
 {{- range $role := list "controller" "broker" }}
 {{- $own := index $.Values (printf "%ss" $role) }}
 {{- $name := printf "%s-%s" (include "barnabas.name" $) $role }}
@@ -39,7 +39,7 @@ spec:
     matchLabels: {{- $selector | nindent 6 }}
 {{- range $index := until (int $own.replicas) }}
 ---
-# The stateful set would make this claim itself, but could never enlarge it.
+# The StatefulSet would create this claim itself, but could never enlarge it.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -66,7 +66,7 @@ spec:
   replicas: {{ $own.replicas }}
   serviceName: {{ $name }}
   podManagementPolicy: Parallel
-  # Time to copy what a restarted node has missed, before the next one restarts.
+  # Gives a restarted node time to catch up before the next one restarts.
   minReadySeconds: 10
   selector:
     matchLabels: {{- $selector | nindent 6 }}
@@ -149,7 +149,7 @@ spec:
             - {name: outside, containerPort: 9094}
             {{- end }}
             - {name: http, containerPort: 9292}
-          # A node that recovers its logs lives, but is not ready.
+          # While a node recovers its logs, it is live but not ready.
           startupProbe:
             httpGet: {path: /health/live, port: http}
             periodSeconds: 2
@@ -184,7 +184,7 @@ spec:
         {{- end }}
         resources:
           requests:
-            # The claims above have the size that counts.
+            # A placeholder. The claims above set the real size.
             storage: 1Gi
 ---
 {{- end }}
