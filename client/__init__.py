@@ -1,9 +1,9 @@
-"""The trio client: `from barnabas.client import Producer, Consumer, Admin`. It knows only `net` and `protocol`.
+"""The trio client: `from barnabas.client import Producer, Consumer, Admin`. It depends only on `net` and `protocol`.
 
 Nodes also use `connection` and `connection_core` to talk to each other, so this module imports nothing until a name is
 used. The pure cores are `metadata`, `partitioner`, `batcher` with `record_writer`, `fetching` with `record_reader`, and
 `sasl`. Their shells are `cluster`, `sender`, `producer`, `fetch_task`, `consumer` and `admin`. May be imported by
-`server`, `controller`, `broker`, `cli` and `testing`.
+`server`, `controller`, `broker`, `registry`, `cli` and `testing`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Asks for access control lists, and changes them."""
+"""Admin calls that list, create and delete access control lists."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ async def create_acls(cluster: Cluster, acls: Iterable[Acl]) -> dict[Acl, Broker
 
 
 async def describe_acls(cluster: Cluster, wanted: AclFilter) -> list[Acl]:
-    """Raises BrokerError if the cluster refuses to tell."""
+    """Raises BrokerError if the cluster refuses the request."""
     response = await cluster.ask(DescribeAclsRequest(**_filter(wanted)), DescribeAclsResponse)
     check(response.error_code, "the ACLs", response.error_message)
     return [_acl(resource, description) for resource in response.resources for description in resource.acls]

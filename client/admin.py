@@ -86,7 +86,8 @@ __all__ = [
 class Admin:
     """Administers a cluster: `async with Admin(bootstrap) as admin`.
 
-    A call that takes several entities returns a result or an error for each. It raises ClientError if all of it fails.
+    A call that takes several entities returns a result or an error for each. It raises ClientError if the whole call
+    fails.
     """
 
     @settings_of("Admin")
@@ -100,7 +101,7 @@ class Admin:
     ) -> None:
         """`bootstrap`: host:port, several separated by commas; or an open Cluster, which stays open.
 
-        `timeout` in seconds, for each call. `security`: TLS and SASL, see SecuritySettings.
+        `timeout`: the limit for each call, in seconds. `security`: TLS and SASL, see SecuritySettings.
         """
         self._owned: Final = isinstance(bootstrap, str)
         if isinstance(bootstrap, str):
@@ -108,7 +109,7 @@ class Admin:
         else:
             check_not_beside_cluster(security)
         self.cluster: Final[Cluster] = bootstrap
-        # The cluster's own requests get less time, so that their errors say what took so long.
+        # The timeout inside requests is shorter than ours, so that the cluster's error can say what took too long.
         self._timeout_ms: Final = int(self.cluster.request_timeout * 800)
 
     async def __aenter__(self) -> Self:
@@ -187,7 +188,7 @@ class Admin:
     async def create_partitions(
         self, totals: Mapping[str, int], *, assignments: Mapping[str, Sequence[Sequence[int]]] | None = None
     ) -> dict[str, BrokerError | None]:
-        """Raise the number of partitions of topics to these totals; `assignments` places the new ones."""
+        """Increase each topic's partition count to the given total. `assignments` places the new partitions."""
         new = CreatePartitionsRequest
         placed = assignments or {}
         message = new(
@@ -207,8 +208,10 @@ class Admin:
         return {r.name: _error(r.error_code, f"topic {r.name}", r.error_message) for r in response.results}
 
     async def describe_configs(self, kind: int, names: Iterable[str]) -> dict[str, list[ConfigValue] | BrokerError]:
-        """The settings of topics (`TOPIC`), groups (`GROUP`), subscriptions to clients' metrics (`CLIENT_METRICS`) or
-        brokers (`BROKER`; named by id, "" for all brokers).
+        """Describe the settings of these resources.
+
+        `kind` is `TOPIC`, `GROUP`, `CLIENT_METRICS` (subscriptions to client metrics) or `BROKER`. Name a broker by its
+        id, or use "" for all brokers.
         """
         from barnabas.client import configs_admin
 
@@ -217,8 +220,10 @@ class Admin:
     async def alter_configs(
         self, kind: int, changes: Mapping[str, Mapping[str, NewValue]], *, validate_only: bool = False
     ) -> dict[str, BrokerError | None]:
-        """Change such settings. None resets one to its default; `Append` and `Subtract` change the items of a list. If
-        one change of a resource fails, none of its changes is made.
+        """Change the settings of these resources.
+
+        None resets a setting to its default. `Append` and `Subtract` change the items of a list. If one change of a
+        resource fails, none of its changes is made.
         """
         from barnabas.client import configs_admin
 
@@ -229,9 +234,9 @@ class Admin:
         return await list_offsets(self.cluster, points)
 
     async def delete_records(self, offsets: Mapping[Place, int]) -> dict[Place, int | ClientError]:
-        """Delete the records before these offsets, for good (-1: all that can be read by then).
+        """Permanently delete the records before these offsets. -1 deletes all records that are readable.
 
-        Returns the offset at which each (topic, partition) starts now, or its error.
+        Returns the new log start offset of each (topic, partition), or its error.
         """
         from barnabas.client import records_admin
 
@@ -256,7 +261,7 @@ class Admin:
         return await admin.group_offsets(self.cluster, group)
 
     async def alter_group_offsets(self, group: str, offsets: Mapping[Place, int]) -> dict[Place, BrokerError | None]:
-        """Set the committed offsets of a group without members. CommitFailed if it has members."""
+        """Set the committed offsets of an empty group. Raises CommitFailed if the group has members."""
         from barnabas.client.groups import admin
 
         return await admin.alter_group_offsets(self.cluster, group, offsets)
@@ -319,7 +324,7 @@ class Admin:
     async def find_hanging_transactions(
         self, places: Iterable[Place], *, older_than_ms: int, now_ms: int
     ) -> list[HangingTransaction]:
-        """Find open transactions in these partitions that no coordinator will end, with no record since that time."""
+        """Find open transactions in these partitions that no coordinator will end, idle for over `older_than_ms`."""
         from barnabas.client import transactions_admin
 
         return await transactions_admin.find_hanging(self.cluster, places, older_than_ms=older_than_ms, now_ms=now_ms)
@@ -355,7 +360,7 @@ class Admin:
     ) -> dict[Place, BrokerError | None]:
         """Move each (topic, partition) to these brokers, preferred leader first. None cancels a move.
 
-        The call returns when the moves have begun. `list_partition_reassignments` tells which ones are not done yet.
+        The call returns when the moves have begun. `list_partition_reassignments` shows which are still in progress.
         """
         from barnabas.client.reassignments_admin import alter_reassignments
 
@@ -392,7 +397,7 @@ class Admin:
         return await cluster_admin.list_config_resources(self.cluster, kinds)
 
     async def describe_features(self, *, broker: int | None = None) -> dict[str, FeatureLevels]:
-        """The cluster's features by name. The supported levels are those of this broker, or of any."""
+        """The cluster's features by name. The supported levels are those of this broker, or of any broker."""
         from barnabas.client import cluster_admin
 
         return await cluster_admin.describe_features(self.cluster, broker)
@@ -410,7 +415,7 @@ class Admin:
         )
 
     async def describe_users(self, names: Iterable[str] = ()) -> dict[str, dict[str, int] | BrokerError]:
-        """The users with passwords for SCRAM: the iterations by mechanism. Without `names`, all of them."""
+        """The SCRAM iteration count of each user, by mechanism. Without `names`, describes all users."""
         from barnabas.client import users_admin
 
         return await users_admin.describe_users(self.cluster, names)
@@ -418,13 +423,13 @@ class Admin:
     async def set_password(
         self, user: str, password: str, *, mechanism: str = "SCRAM-SHA-512", iterations: int = 4096
     ) -> None:
-        """Give a user a password for SCRAM, or another one. Raises BrokerError if the cluster refuses it."""
+        """Set or replace a user's SCRAM password. Raises BrokerError if the cluster refuses it."""
         from barnabas.client import users_admin
 
         await users_admin.set_password(self.cluster, user, password, mechanism, iterations)
 
     async def remove_password(self, user: str, *, mechanism: str = "SCRAM-SHA-512") -> None:
-        """Take a user's password away. Open connections stay. Raises BrokerError if there is none."""
+        """Remove a user's password. Open connections stay open. Raises BrokerError if the user has no password."""
         from barnabas.client import users_admin
 
         await users_admin.remove_password(self.cluster, user, mechanism)
@@ -432,8 +437,10 @@ class Admin:
     async def create_delegation_token(
         self, *, renewers: Iterable[str] = (), owner: str | None = None, lifetime: float | None = None
     ) -> DelegationToken:
-        """Make a token with which a program can log in as its owner: you, or another user. `renewers` may renew it too.
-        `lifetime`: seconds after which it cannot be renewed any more. Raises BrokerError if the cluster refuses it.
+        """Create a token that lets a program log in as the token's owner: you, or another user.
+
+        `renewers` may renew it too. After `lifetime` seconds it can no longer be renewed. Raises BrokerError if the
+        cluster refuses the request.
         """
         from barnabas.client import delegation_tokens_admin
 
@@ -446,33 +453,34 @@ class Admin:
         return await delegation_tokens_admin.describe_delegation_tokens(self.cluster, owners)
 
     async def renew_delegation_token(self, password: str, *, seconds: float | None = None) -> float:
-        """Let a token count longer. Returns its new end, in seconds since 1970."""
+        """Renew a token. Returns its new expiry time, in seconds since 1970."""
         from barnabas.client import delegation_tokens_admin
 
         return await delegation_tokens_admin.renew_delegation_token(self.cluster, password, seconds)
 
     async def end_delegation_token(self, password: str) -> None:
-        """End a token now."""
+        """Expire a token now."""
         from barnabas.client import delegation_tokens_admin
 
         await delegation_tokens_admin.end_delegation_token(self.cluster, password)
 
     async def create_acls(self, acls: Iterable[Acl]) -> dict[Acl, BrokerError | None]:
-        """Allow or deny operations: `[Acl(AclResource.TOPIC, "orders", "User:billing", AclOperation.READ)]`. Each ACL
-        gets an error if it is refused. One that exists already is none.
+        """Allow or deny operations: `[Acl(AclResource.TOPIC, "orders", "User:billing", AclOperation.READ)]`.
+
+        Each ACL gets an error if it is refused. Creating an ACL that already exists is not an error.
         """
         from barnabas.client import acls_admin
 
         return await acls_admin.create_acls(self.cluster, acls)
 
     async def describe_acls(self, wanted: AclFilter | None = None) -> list[Acl]:
-        """The ACLs that the filter finds, or all. Raises BrokerError if the cluster does not tell."""
+        """The ACLs that match the filter, by default all. Raises BrokerError if the cluster refuses the request."""
         from barnabas.client import acls_admin
 
         return await acls_admin.describe_acls(self.cluster, wanted or AclFilter())
 
     async def delete_acls(self, wanted: AclFilter) -> list[Acl]:
-        """Delete the ACLs that the filter finds, and return them. Raises BrokerError if the cluster refuses it."""
+        """Delete the ACLs that match the filter, and return them. Raises BrokerError if the cluster refuses it."""
         from barnabas.client import acls_admin
 
         return await acls_admin.delete_acls(self.cluster, wanted)
@@ -480,8 +488,10 @@ class Admin:
     async def describe_quotas(
         self, entity: QuotaEntity | None = None, *, exact: bool = False
     ) -> dict[QuotaEntity, dict[str, float]]:
-        """The quotas of clients, such as `producer_byte_rate`. `entity` limits them to those that have its names, and
-        with `exact` to its own.
+        """Describe client quotas, such as `producer_byte_rate`.
+
+        `entity` limits the result to entities that match every name it sets. With `exact`, they must have no other
+        names.
         """
         from barnabas.client import quotas_admin
 
@@ -490,7 +500,7 @@ class Admin:
     async def alter_quotas(
         self, changes: Mapping[QuotaEntity, Mapping[str, float | None]], *, validate_only: bool = False
     ) -> dict[QuotaEntity, BrokerError | None]:
-        """Set quotas, or remove those whose value is None. Each entity's quotas are all changed or none."""
+        """Set quotas, or remove those whose value is None. The changes to each entity are atomic."""
         from barnabas.client import quotas_admin
 
         return await quotas_admin.alter_quotas(self.cluster, changes, validate_only=validate_only)
@@ -520,29 +530,27 @@ class Admin:
         return await cluster_admin.describe_quorum(self.cluster, broker=broker)
 
     async def add_raft_voter(self, controller: int, directory_id: str, listeners: Mapping[str, str]) -> None:
-        """Give a vote in the quorum to a controller that follows its log. Returns when this is committed.
+        """Make an observing controller a voter in the quorum. Returns when the change is committed.
 
         `describe_quorum` shows its `directory_id` among the observers. `listeners`: its addresses as host:port, by the
-        listener's name. Raises BrokerError if the controller cannot be a voter now, and ValueError for a wrong address
-        or id.
+        listener's name. Raises BrokerError if the controller cannot be a voter now, and ValueError for an invalid
+        address or id.
         """
         from barnabas.client import cluster_admin
 
         await cluster_admin.add_raft_voter(self.cluster, controller, directory_id, listeners)
 
     async def remove_raft_voter(self, controller: int, directory_id: str) -> None:
-        """Take its vote in the quorum from a controller. Returns when this is committed.
+        """Remove a controller from the quorum's voters. Returns when the change is committed.
 
-        Raises BrokerError if the others would have no majority now, and ValueError for a wrong id.
+        Raises BrokerError if the other voters would have no majority now, and ValueError for an invalid id.
         """
         from barnabas.client import cluster_admin
 
         await cluster_admin.remove_raft_voter(self.cluster, controller, directory_id)
 
     async def unregister_controller(self, controller: int) -> None:
-        """Unregister a controller that has no vote, has stopped, and will not come back. Raises BrokerError if that
-        fails.
-        """
+        """Unregister a stopped controller that is not a voter and will not return. Raises BrokerError on failure."""
         from barnabas.client import cluster_admin
 
         await cluster_admin.unregister_controller(self.cluster, controller)

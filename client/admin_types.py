@@ -139,8 +139,7 @@ class OngoingReassignment:
 class LogDirectoryDescription:
     """A log directory of a broker. `replicas`: the bytes of each replica in it, by (topic, partition).
 
-    If `error` is set, the other fields are unknown. The bytes of the file system are -1 if the broker does not report
-    them.
+    If `error` is set, the other fields are unknown. The file system's sizes are -1 if the broker does not report them.
     """
 
     path: str
@@ -156,7 +155,7 @@ class LogDirectoryDescription:
 
 @dataclass(frozen=True, slots=True)
 class SetAsideLog:
-    """A folder in a log directory that no replica uses, and its bytes."""
+    """A folder in a log directory that no replica uses, and its size in bytes."""
 
     log_directory: str
     folder: str
@@ -179,7 +178,7 @@ class BrokerDisks:
     set_aside: Sequence[SetAsideLog] = ()
     clock: ClockReading | None = None
     almost_full: Sequence[str] = ()
-    """The log directories that take no records because they have too little room."""
+    """The log directories that accept no records because they are low on space."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -273,9 +272,7 @@ class TransactionDescription:
 
 @dataclass(frozen=True, slots=True)
 class ProducerState:
-    """A producer as a partition's leader knows it: its last batch, and the start of its open transaction, if there is
-    one.
-    """
+    """A producer as a partition's leader knows it: its last batch, and the start of its open transaction, if any."""
 
     producer_id: int
     epoch: int
@@ -298,8 +295,8 @@ class HangingTransaction:
 class QuotaEntity:
     """The clients that a quota is for: `QuotaEntity(user="orders")`.
 
-    `user` and `client_id` may be combined, and `ip` stands alone. An empty name is the default, for everybody without a
-    quota of their own.
+    `user` and `client_id` may be combined, and `ip` stands alone. An empty name is the default, for all clients without
+    a quota of their own.
     """
 
     user: str | None = None

@@ -1,8 +1,8 @@
 """Authenticates a new connection (KIP-43, KIP-152): the shell of `sasl`.
 
-A broker may limit the lifetime of a session (KIP-368), and expects a new login before the end. On the same connection
-this would hold up everything else. So a new connection takes over in time, and the old one closes after its last
-answer. Without a limit nothing happens.
+A broker may limit the lifetime of a session (KIP-368), and expects a new login before it expires. Logging in again on
+the same connection would hold up all other requests. So a new connection takes over in time, and the old one closes
+after its last response. Without a limit, the connection is never replaced.
 """
 
 from __future__ import annotations
@@ -28,15 +28,16 @@ Ask: TypeAlias = Callable[[RequestMessage], Awaitable[ResponseMessage]]
 
 _SHARE_OF_LIFETIME: Final = 0.8
 _SPREAD: Final = 0.1
-"""A session is replaced after this part of its lifetime, plus a random part of at most the second number. So clients
-that started together do not all reconnect together.
+"""A session is replaced after `_SHARE_OF_LIFETIME` of its lifetime, plus a random share of up to `_SPREAD`.
+
+This keeps clients that started together from all reconnecting at once.
 """
 _NONCE_BYTES: Final = 24
 _RANDOM: Final = secrets.SystemRandom()
 
 
 class NoToken(AuthenticationFailed):
-    """There is no token at the moment. The broker has no part in this, and trying again may help."""
+    """No token is available right now. The broker is not the cause, and trying again may help."""
 
 
 async def authenticate(address: str, ask: Ask, credentials: Credentials) -> float:
@@ -66,14 +67,14 @@ async def _get(token: Callable[[], Awaitable[str]]) -> str:
 
 
 async def _step(credentials: Credentials, step: Callable[[], T]) -> T:
-    """Kerberos may ask its own server, and blocks meanwhile."""
+    """Run one step of the login. A Kerberos step may contact the Kerberos server, and blocks while it does."""
     if credentials.kerberos is None:
         return step()
     return await trio.to_thread.run_sync(step, abandon_on_cancel=True)
 
 
 async def _converse(address: str, ask: Ask, credentials: Credentials, token: str) -> int:
-    """The session's lifetime in ms, or 0 if it has no end."""
+    """The session's lifetime in ms, or 0 if it never expires."""
     host = address.rpartition(":")[0].strip("[]")
     conversation = credentials.conversation(secrets.token_urlsafe(_NONCE_BYTES), token, host)
     message = await _step(credentials, conversation.first)

@@ -12,9 +12,9 @@ import trio
 class Background:
     """`async with Background() as nursery`: tasks that are cancelled at the end of the block.
 
-    They run until then, even if the block itself is cancelled, so it can still send a last message to the brokers. An
-    error of the block is raised as it is, not in a group as with an ordinary nursery. There is a group only if several
-    things have failed. An error of a task ends the block.
+    The tasks run until then even if the block is cancelled, so the block can still send a last message to the brokers.
+    Unlike an ordinary nursery, this raises the block's error unwrapped. It raises an exception group only if there are
+    several errors. An error in a task ends the block.
     """
 
     def __init__(self) -> None:
@@ -32,7 +32,7 @@ class Background:
         return tasks
 
     async def _run(self, task_status: trio.TaskStatus[trio.Nursery]) -> None:
-        await trio.lowlevel.checkpoint_if_cancelled()  # nobody would notice it behind the shield
+        await trio.lowlevel.checkpoint_if_cancelled()  # the shield would hide the cancellation
         with self._tasks:
             async with trio.open_nursery() as nursery:
                 task_status.started(nursery)

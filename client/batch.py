@@ -1,7 +1,7 @@
 """A batch on its way to a broker: records of one partition, sent together, and their outcome.
 
 A broker may refuse a batch although its records could be accepted in another form. Then several smaller batches replace
-it. A receipt finds the new batch by the record's place.
+it. A receipt finds the new batch by the record's index.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class Written:
 
 @dataclass(frozen=True, slots=True)
 class InPieces:
-    """Nothing of the batch was accepted in this form. These batches replace it, with its records in order."""
+    """The broker accepted none of the batch in this form. These batches replace it, and keep its records in order."""
 
     pieces: tuple[Batch, ...]
 
@@ -62,7 +62,7 @@ class Batch:
     )
 
     def __init__(self, topic: str, partition: int, now: float, deadline: float, whole: Batch | None = None) -> None:
-        """`whole`: the batch that this one is a piece of, if there is one."""
+        """`whole`: the batch that this one was split from, if any."""
         self.topic: Final = topic
         self.partition: Final = partition
         self.whole: Final = whole or self
@@ -99,7 +99,7 @@ class Batch:
         return self.outcome is not None
 
     def find(self, index: int) -> tuple[Written | ClientError | None, int]:
-        """The final batch with the record at `index`, and the record's place in it."""
+        """The final batch with the record at `index`, and the record's index in it."""
         if not isinstance(self.outcome, InPieces):
             return self.outcome, index
         for piece in self.outcome.pieces:
@@ -166,7 +166,7 @@ def record_size(key: Buffer | None, value: Buffer | None, headers: Sequence[tupl
 
 
 def copied(given: object, what: str) -> bytes:
-    """The bytes of a key, a value or a header. For other types TypeError says what to do."""
+    """The bytes of a key, a value or a header. Other types raise a TypeError that says what to do."""
     try:
         return bytes(memoryview(given))  # type: ignore[arg-type]
     except TypeError:

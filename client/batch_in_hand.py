@@ -1,4 +1,4 @@
-"""The batch that a consumer is returning record by record, also when its partition goes to another member meanwhile.
+"""The batch that a consumer is returning record by record, even while its partition moves to another member.
 
 A record, or a list, counts as consumed only when the user asks for the next one. If a partition must be given up, no
 more of its records are returned, and the rest of the current batch is set aside. The code that takes the partition away
@@ -37,7 +37,7 @@ class BatchInHand(Generic[K, V]):
         self.handed_out: Final = HandedOut()
         self.is_open = False
         self.by_hand = False
-        """Whether the user has assigned the partitions. Then reading may have an end."""
+        """Whether the user has assigned the partitions. Only then can the iteration reach an end."""
         self.subscribed = False
         self._fetching: Final = fetching
         self._deserializer: Final = deserializer
@@ -53,7 +53,7 @@ class BatchInHand(Generic[K, V]):
         self._handed: dict[Position, tuple[Cursor, int]] = {}
         """The start of the current list in each of its partitions."""
         self._left = 0
-        """The most records that are left of the current batch. Only counted for lists."""
+        """An upper bound on the records left in the current batch. Only counted for lists."""
         self._put_aside: tuple[Position, Cursor, Iterator[ConsumerRecord[K, V]], int] | None = None
         self._leaving: frozenset[Place] = frozenset()
         self._at_rest = trio.Event()
@@ -124,7 +124,7 @@ class BatchInHand(Generic[K, V]):
         return not done and self._left + fetching.available < most
 
     def _hand_out(self, records: list[ConsumerRecord[K, V]], most: int | None) -> None:
-        """Add the rest of the current batch if there is room. What does not fit is kept for later."""
+        """Add the rest of the current batch if there is room. Records that do not fit are kept for later."""
         assert self._position is not None
         position, cursor, start, before = self._position, self._cursor, self._cursor.offset, len(records)
         try:
@@ -207,7 +207,7 @@ class BatchInHand(Generic[K, V]):
         return True
 
     def drop(self, topic: str, partition: int) -> None:
-        """Drop the current records of this partition, because the user wants to read on elsewhere."""
+        """Drop the current records of this partition, because the user wants to continue from another offset."""
         if self._position is not None and self._position.place == (topic, partition):
             self.batch = iter(())
 
@@ -270,7 +270,7 @@ class BatchInHand(Generic[K, V]):
         """See `Reader`."""
         self._leaving = frozenset()
         self._fetch_more()
-        self.something_arrived()  # a partition may have no place to begin
+        self.something_arrived()  # a partition may have no offset to start from
 
     def fail(self, error: ClientError) -> None:
         """See `Reader`."""
@@ -279,5 +279,5 @@ class BatchInHand(Generic[K, V]):
 
 
 def _waits(batch: Iterator[ConsumerRecord[K, V]]) -> bool:
-    """Whether there is more in it, for which something must be looked up first."""
+    """Whether the batch has more records that are waiting for a lookup."""
     return isinstance(batch, Interruptible) and batch.is_waiting

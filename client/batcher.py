@@ -1,4 +1,4 @@
-"""Records on their way to the brokers: gathered into batches, sent in order, tried again. A core.
+"""Records on their way to the brokers: batched, sent in order and retried. A core.
 
 These rules hold:
 
@@ -7,17 +7,17 @@ These rules hold:
   that would have to change.
 - Every batch ends exactly once, as `Written` or with an error, within the delivery timeout of its first record. This is
   also true for a batch in flight: a late answer changes nothing.
-- Idempotence: a batch keeps its sequence number from its first attempt on. If a batch fails that was ever sent, the
-  broker may have it or not. So the partition goes on with a higher epoch, from sequence number 0. Then the broker no
-  longer accepts the old batch, and does not take a new one for a duplicate. Epochs may differ between partitions,
-  because brokers keep producers by partition. The same happens if the broker has lost earlier batches
-  (OUT_OF_ORDER_SEQUENCE_NUMBER). It cannot have this batch either, which is sent again.
+- Idempotence: a batch keeps its sequence number from its first attempt on. If a batch fails after it was sent, the
+  broker may or may not have it. So the partition continues with a higher epoch, from sequence number 0. Then the broker
+  no longer accepts the old batch, and does not mistake a new one for a duplicate. Epochs may differ between partitions,
+  because brokers keep producer state per partition. The same happens if the broker has lost earlier batches
+  (OUT_OF_ORDER_SEQUENCE_NUMBER). It then cannot have this batch either, so the batch is sent again.
 - If a batch is too large for the broker, it is sent again in smaller ones, and later batches are made smaller too
-  (KIP-126). If only single records are wrong (KIP-467), the batch is sent again without them. Nothing of it was
-  written, so the pieces use its sequence numbers. An earlier attempt may have been written under other settings. The
-  first piece shows this: if it fails, the others fail too, because the broker would take them for new records.
+  (KIP-126). If only some records are invalid (KIP-467), the batch is sent again without them. None of it was written,
+  so the pieces use its sequence numbers. An earlier attempt may have been written under other settings. The first piece
+  shows this: if it fails, the others fail too, because the broker would treat them as new records.
 - Transactions: nothing is sent to a partition before it belongs to the transaction. (With KIP-890's protocol the first
-  write adds it.) If a batch fails, the transaction can only be aborted, because the epoch is the transaction's.
+  write adds it.) If a batch fails, the transaction can only be aborted, because the epoch belongs to the transaction.
 
 The driver sends what `drain` returns, and reports each batch with `answered` or `lost`. It calls `expire` and `drain`
 at `next_deadline`, and gets a producer id whenever `needs_producer_id` is true. Times are in seconds, and timestamps of
@@ -76,7 +76,7 @@ class Answer:
     leader_told: bool = False
     """The broker does not lead the partition, but has named the leader, so the batch can be sent there at once."""
     record_errors: Sequence[tuple[int, str | None]] = ()
-    """The records that made the broker refuse the batch, by their place in it, with their errors."""
+    """The records that made the broker refuse the batch, by their index in it, with their errors."""
 
 
 class Verdict(Enum):
@@ -110,7 +110,7 @@ class _Queue:
         self.batches: deque[Batch] = deque()
         self.producer: _Producer | None = None
         self.room = room
-        """The most bytes of records for its next batches."""
+        """The size limit for the records of its next batches, in bytes."""
 
 
 class Batcher:
@@ -151,7 +151,7 @@ class Batcher:
         size: int,
         now: float,
     ) -> tuple[Batch, int, bool]:
-        """Add a record of this `record_size`. Returns its batch, its place in it, and whether the batch is new.
+        """Add a record of this `record_size`. Returns its batch, its index in it, and whether the batch is new.
 
         If a new batch is the first of its partition, call `drain`.
         """
@@ -280,7 +280,7 @@ class Batcher:
                 deadline = min(deadline, self._due(queue))
         return deadline
 
-    # -- what became of it ---------------------------------------------------------------------------------------
+    # -- outcomes ------------------------------------------------------------------------------------------------
 
     def answered(self, batch: Batch, answer: Answer, now: float) -> Verdict:
         """A broker has answered. If the batch has ended, it has its outcome."""
@@ -309,10 +309,10 @@ class Batcher:
         return verdict
 
     def _has_lost_before(self, batch: Batch, code: ErrorCode) -> bool:
-        """Whether the broker knows less of this producer than it has acknowledged, so that it cannot place the batch.
+        """Whether the broker has lost batches that it acknowledged to this producer, and so cannot accept this one.
 
-        If the batch may have been written, only the error for a gap before it shows that it was not. A piece of a batch
-        that was written whole gets that error too.
+        If the batch may have been written, only OUT_OF_ORDER_SEQUENCE_NUMBER proves that it was not. For a piece this
+        is no proof, because it also gets that error if the whole batch was written.
         """
         if self._config.transactional or not self._config.idempotent:
             return False
@@ -366,7 +366,7 @@ class Batcher:
         return True
 
     def _replace(self, batch: Batch, parts: Iterable[tuple[list[Fields], ClientError | None]], now: float) -> None:
-        """Replace the batch by its parts. Those with an error end at once."""
+        """Replace the batch by its parts. Parts with an error fail at once."""
         pieces = [(batch.piece(records, now), error) for records, error in parts]
         queue = self._open[batch.topic, batch.partition]
         assert queue.batches[0] is batch, "only the first of a queue is ever in flight"
@@ -380,7 +380,7 @@ class Batcher:
                 self._end(piece, error)
 
     def expire(self, now: float) -> list[Batch]:
-        """Fail the batches whose delivery timeout is over."""
+        """Fail the batches whose delivery timeout has expired."""
         late = [
             batch
             for queue in self._open.values()
@@ -455,7 +455,7 @@ class Batcher:
             queue.producer = self._identity = None
 
     def _judge_pieces(self, others: Iterable[Batch], outcome: Written | ClientError) -> None:
-        """Conclude from the end of one piece whether the whole batch was written before."""
+        """Infer from the outcome of one piece whether the whole batch was written earlier."""
         for other in others:
             if isinstance(outcome, Written):
                 other.perhaps_written = False

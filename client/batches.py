@@ -9,7 +9,7 @@ from barnabas.client.positions import ConsumerRecord, K, V
 
 
 class Batches(Generic[K, V]):
-    """The iterator that `Consumer.batches` returns. It is no generator, so you can leave it at any time."""
+    """The iterator that `Consumer.batches` returns. It is not a generator, so you can leave it at any time."""
 
     def __init__(self, next_batch: Callable[[], Awaitable[list[ConsumerRecord[K, V]] | None]]) -> None:
         """`next_batch` returns None at the end of the iteration."""

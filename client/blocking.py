@@ -2,7 +2,7 @@
 
 Each client runs the trio client in a thread of its own. Names, arguments, results and errors are the same, so
 `barnabas.client` describes them. Any thread may call. Ctrl-C interrupts a call in the main thread, and leaving the
-`with` block ends the client.
+`with` block closes the client.
 """
 
 from __future__ import annotations
@@ -140,7 +140,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         return Receipt(self._thread, self._outbox, parcel)
 
     def _serialize(self, by: Serializers, topic: str, key: WriteK | None, value: WriteV) -> tuple[Any, Any]:
-        """In this thread, but what must be looked up is looked up in the client's."""
+        """Serialize in this thread. Any lookup runs in the client's thread."""
         try:
             return by.apply(topic, key, value)
         except LookUpFirst as missing:
@@ -153,8 +153,9 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
 
     @contextmanager
     def transaction(self) -> Iterator[None]:
-        """A transaction that is committed at the end of the block, and aborted if the block fails. If the end raises
-        TimedOut, the transaction may be committed or not: call `commit_transaction` until it returns.
+        """A transaction that is committed at the end of the block, and aborted if the block fails.
+
+        If the commit raises TimedOut, its outcome is unknown. Call `commit_transaction` until it returns.
         """
         self.begin_transaction()
         try:
@@ -195,7 +196,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         consumer.settle()
 
     def send_offsets_of(self, group: str, member: Generation, offsets: Mapping[Place, int | OffsetAndMetadata]) -> None:
-        """Like `send_offsets`, for a consumer in another place that gave you its `group_metadata`."""
+        """Like `send_offsets`, for a consumer that runs elsewhere and gave you its `group_metadata`."""
         self._call(lambda producer: producer.send_offsets_of(group, member, offsets))
 
 
@@ -226,7 +227,7 @@ class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
         for place in {_place(record) for record in self._in_hand} & consumer.assignment:
             consumer.seek(*place, self._given_out[place])
 
-    # What is read
+    # Assignment and positions
 
     def assign(self, starts: Mapping[Place, Start], *, stop_at_end: bool = False) -> None:
         """Read these partitions, each from its start, and no others."""
@@ -249,7 +250,7 @@ class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
         return self._thread.look(lambda consumer: consumer.position(topic, partition)) if known is None else known
 
     def seek(self, topic: str, partition: int, offset: int) -> None:
-        """Go on at this offset."""
+        """Continue reading at this offset."""
         self._drop((topic, partition))
         self._thread.look(lambda consumer: consumer.seek(topic, partition, offset))
 

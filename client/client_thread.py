@@ -41,7 +41,7 @@ class ClientThread(Generic[C]):
             raise self._error
 
     def close(self, error: BaseException | None) -> None:
-        """Leave the client's block with this error, and wait for its end. Raises any other error from there."""
+        """Leave the client's block with this error, and wait until it exits. Raises any other error from the block."""
         if self._thread is None or self._token is None:
             return
         self._leaving = error
@@ -67,7 +67,7 @@ class ClientThread(Generic[C]):
             raise ClientClosed("the client was closed meanwhile") from self._error
 
     def look(self, see: Callable[[C], T]) -> T:
-        """The same for a call that does not wait."""
+        """Like `call`, for a function that is not async."""
 
         async def ask(client: C) -> T:
             return see(client)

@@ -1,7 +1,7 @@
 """A client's shared view of a cluster, and its connections: one to each broker that it talks to.
 
 When no known broker answers, the client begins again with the bootstrap addresses (KIP-899), and also when a broker
-tells it to (KIP-1102). Errors of connections stay inside: what waits for an answer tries again until its time is over.
+tells it to (KIP-1102). Connection errors are handled here: a request is retried until it times out.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ _CONNECT_TIMEOUT: Final = 10.0
 _ANSWER_PATIENCE: Final = 5.0
 """Seconds after which another broker is asked for metadata, because this one may hang."""
 TOPIC_PATIENCE: Final = 5.0
-"""Seconds until the broker must know a new topic. If it knows the topic, it gets the full time."""
+"""Seconds to wait for the broker to learn of a new topic. Once it knows the topic, the full timeout applies."""
 _UNKNOWN_TOPIC: Final = frozenset({ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID})
 LAST_VERSION_WITH_NAMES: Final = 12
 """The last versions of Produce and Fetch with topic names. Later ones have only ids."""
@@ -97,7 +97,7 @@ class Cluster:
         self._connections: Final[dict[tuple[Address, str], ClientConnection]] = {}
         self._purposes = 0
         self.asked: Final = trio.Event()
-        """Set with the first question to a broker."""
+        """Set when the first request goes to a broker."""
         self.answered = False
         """Whether a broker has ever answered."""
         self.trouble: ConnectionLost | NoBrokersAvailable | None = None
@@ -132,7 +132,7 @@ class Cluster:
         key = ((node.host, node.port), purpose)
         known = self._ready(key)
         if known is not None and known.identity == (self.view.cluster_id, node.id):
-            return known  # at once: to take the lock would cost each request a turn of the event loop
+            return known  # skip the lock, which would cost each request a turn of the event loop
         try:
             return await self._connection(key, node)
         except WrongNode:
@@ -224,12 +224,12 @@ class Cluster:
         return sorted(dict.fromkeys([*known, *self.bootstrap]), key=lambda address: address in avoid)
 
     def _load(self, address: Address) -> float:
-        """Answers come in the order of the requests, so a new connection is better than one with a waiting request."""
+        """Responses come in request order, so a new connection is better than one with a pending request."""
         connection = self._connections.get((address, ""))
         return 0.5 if connection is None else connection.in_flight
 
     async def _connection(self, key: tuple[Address, str], node: Node | None = None) -> ClientConnection:
-        """The connection to an address for a purpose. If a node is named, nobody else may answer there."""
+        """The connection to an address for a purpose. If a node is named, no other node may answer there."""
         async with self._connecting.setdefault(key, trio.Lock()):
             known = self._connections.get(key)
             connection = self._ready(key)
@@ -294,10 +294,10 @@ class Cluster:
     def _begin_again(self) -> None:
         self.view.forget_nodes()
         for connection in list(self._connections.values()):
-            connection.close("a broker told us to begin again with the bootstrap addresses")
+            connection.close("a broker asked us to start over with the bootstrap addresses")
 
     async def topic(self, name: str, *, create: bool = False) -> TopicView:
-        """The metadata of a topic, asked for if they are missing or too old. BrokerError if the topic does not exist.
+        """The metadata of a topic, fetched if it is missing or too old. BrokerError if the topic does not exist.
 
         `create`: let the cluster create the topic, if its settings allow that.
         """
@@ -307,7 +307,7 @@ class Cluster:
             return self.known_topic(name, trio.current_time()) or await self._ask_for_topic(name, create)
 
     def known_topic(self, name: str, now: float) -> TopicView | None:
-        """The metadata of a topic without asking for them. None if they are missing or too old."""
+        """The cached metadata of a topic. None if it is missing or too old."""
         known = self.view.topics.get(name)
         if (
             known is None
@@ -367,7 +367,7 @@ def _encrypted(network: Network, context: ssl.SSLContext) -> Network:
 
 
 def parse_bootstrap(text: str) -> Sequence[Address]:
-    """Read host:port pairs from a comma-separated list. ConfigurationError names a wrong entry."""
+    """Read host:port pairs from a comma-separated list. ConfigurationError names an invalid entry."""
     addresses: list[Address] = []
     for entry in filter(None, (part.strip() for part in text.split(","))):
         try:

@@ -113,7 +113,7 @@ def _supported(response: ApiVersionsResponse) -> list[ApiVersionsResponse.Suppor
 async def update_features(
     cluster: Cluster, levels: Mapping[str, int], *, downgrade: bool, validate_only: bool, timeout_ms: int
 ) -> None:
-    """Change all of these features or none. BrokerError names the feature that failed, if the cluster does."""
+    """Change these features atomically. BrokerError names the feature that failed, if the cluster reports it."""
     new = UpdateFeaturesRequest
     kind = _DOWNGRADE if downgrade else _UPGRADE
     updates = [
@@ -195,7 +195,7 @@ async def describe_quorum(cluster: Cluster, *, broker: int | None = None) -> Quo
 
 
 async def add_raft_voter(cluster: Cluster, controller: int, directory_id: str, listeners: Mapping[str, str]) -> None:
-    """Make a controller that follows the metadata log a voter (KIP-853)."""
+    """Make an observing controller a voter (KIP-853)."""
     addresses = {name: parse_host_port(address) for name, address in listeners.items()}
     message = AddRaftVoterRequest(
         cluster_id=None,
@@ -209,7 +209,7 @@ async def add_raft_voter(cluster: Cluster, controller: int, directory_id: str, l
 
 
 async def remove_raft_voter(cluster: Cluster, controller: int, directory_id: str) -> None:
-    """Take its vote from a controller (KIP-853)."""
+    """Remove a controller from the voters (KIP-853)."""
     message = RemoveRaftVoterRequest(cluster_id=None, voter_id=controller, voter_directory_id=parse_uuid(directory_id))
     response = await cluster.ask(message, RemoveRaftVoterResponse)
     check(response.error_code, f"controller {controller}", response.error_message)

@@ -118,8 +118,9 @@ def _operations(changes: Mapping[str, NewValue]) -> Iterator[tuple[str, tuple[in
 
 
 def _of_broker(broker: int | None, error: ClientError) -> BrokerError:
-    """If a certain broker could not be asked, only its own entities get the error. If it was any broker, the whole call
-    fails.
+    """If a specific broker could not be reached, only its own entities get the error.
+
+    If the request could go to any broker, the whole call fails.
     """
     if broker is None:
         raise error

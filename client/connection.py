@@ -36,7 +36,7 @@ _MAX_FRAME_BYTES: Final = 0x7FFFFFFF
 _BEFORE_YIELD: Final = 64
 _SOFTWARE_NAME: Final = "barnabas"
 _LINE_ENDS: Final = int.from_bytes(b"\r\n\r\n", "big")
-"""If the first request of a connection has this id, an HTTP server takes it for the end of a line, and answers."""
+"""If the first request has this correlation id, an HTTP server reads it as the end of a request, and responds."""
 _LONGEST_PAUSE: Final = 60.0
 """The longest time for which a node may keep us from sending, in seconds. Quotas need a few."""
 _FIRST_VERSION_WITH_NODE: Final = 5
@@ -63,7 +63,7 @@ class CannotConnect(ConnectionLost):
 
 
 class WrongNode(ConnectionLost):
-    """Another node answers at this address than the one that the client knows there."""
+    """The node at this address is not the one that the client expects."""
 
 
 class RequestTimedOut(ConnectionLost):
@@ -128,7 +128,7 @@ class ClientConnection:
         self.features: dict[str, int] = {}
         """The cluster's finalised feature levels by name, after the node was asked for its versions (KIP-584)."""
         self.identity: tuple[str | None, int] = (None, -1)
-        """The cluster and the id of the node for which `identify` took the other side."""
+        """The cluster id and node id that `identify` accepted for the peer."""
         self.closed = False
         self.close_reason: str | None = None
         self.fresh_until = float("inf")
@@ -247,10 +247,10 @@ class ClientConnection:
         self.features = {feature.name: feature.max_version_level for feature in response.finalized_features}
 
     async def identify(self, cluster_id: str | None, node_id: int) -> None:
-        """Make sure that this is the node that we take it for (KIP-1242), and remember that in `identity`.
+        """Check that this is the expected node (KIP-1242), and record that in `identity`.
 
-        Addresses get new owners: then this closes the connection and raises WrongNode. Nodes before Apache Kafka
-        4.4 are not asked, and neither are those that have no cluster id.
+        If another node has taken over the address, this closes the connection and raises WrongNode. The check is
+        skipped for nodes before Apache Kafka 4.4, and when there is no cluster id.
         """
         versions = self.versions_of(ApiKey.API_VERSIONS)
         if cluster_id is not None and versions is not None and versions[1] >= _FIRST_VERSION_WITH_NODE:
@@ -272,7 +272,7 @@ class ClientConnection:
     async def _read(self) -> None:
         try:
             while not self.closed:
-                # Requests can only move the deadline forward. When it comes, look for the next one.
+                # New requests can only make the deadline earlier. When it passes, compute the next one.
                 with trio.CancelScope(deadline=self._core.next_deadline()) as self._deadline:
                     await self._receive()
                 if late := self._core.overdue(trio.current_time()):
@@ -457,9 +457,9 @@ async def connect(
 async def _stay_logged_in(
     connection: ClientConnection, log_in: Callable[[], Awaitable[float]], lifetime: float
 ) -> None:
-    """Log in again on the same connection each time before the login ends, until the connection closes.
+    """Reauthenticate on the same connection before each session expires, until the connection closes.
 
-    The answers may have to wait behind those of fetches, so this begins early.
+    This starts early, because the responses may be queued behind fetch responses.
     """
     with trio.CancelScope() as until_closed:
         connection.on_close(lambda _: until_closed.cancel())

@@ -1,12 +1,13 @@
 """The state of one connection to a node: open requests, their deadlines, and the versions that the node serves.
 
-A pure core. A node answers the requests of a connection in their order, so the open ones are a queue, and a response
-with another correlation id than the oldest's is a broken peer. It keeps true:
-- each open request ends exactly once: by its response, or by `lose`;
-- a request that nobody waits for any more stays in the queue until its response has come: order is all that pairs them.
+A pure core. A node answers the requests of a connection in order, so the open requests form a queue. If a response does
+not have the correlation id of the oldest request, the peer is broken. These rules hold:
 
-The shell sends what `send` returns, in that order, feeds frames to `receive`, and at `next_deadline` calls `overdue`:
-a request that is overdue means that the node hangs, and then the connection is lost, for all of its requests.
+- Each open request ends exactly once: with its response, or through `lose`.
+- An abandoned request stays in the queue until its response arrives, because responses are matched by order.
+
+The shell sends the bytes that `send` returns, in order, and passes frames to `receive`. At `next_deadline` it calls
+`overdue`. An overdue request means that the node hangs, so the connection and all its requests are lost.
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ class ConnectionCore:
     def __init__(self, client_id: str) -> None:
         self._client_id = client_id
         self.next_id = 0
-        """The correlation id of the next request. Any id will do that no open request has."""
+        """The correlation id of the next request. Any id works if no open request uses it."""
         self._open: deque[OpenRequest] = deque()
         self._versions: dict[int, tuple[int, int]] | None = None
 
@@ -96,13 +97,13 @@ class ConnectionCore:
             raise RemoteProtocolError(f"a response #{correlation_id} where {request} is the oldest request")
         version = request.version
         if request.api_key == ApiKey.API_VERSIONS and frame[offset : offset + 2] == _UNSUPPORTED:
-            version = 0  # the answer to an unknown version is in the oldest one
+            version = 0  # the response to an unknown version uses version 0
         response, _ = codec.decode(request.answer or response_class(request.api_key), version, frame, offset)
         self._open.popleft()
         return request, from_older(response, version)
 
     def next_deadline(self) -> float:
-        """The deadline of the first open request; infinity if none is open."""
+        """The earliest deadline of the open requests, or infinity if there are none."""
         return min((request.deadline for request in self._open), default=float("inf"))
 
     def overdue(self, now: float) -> OpenRequest | None:

@@ -90,10 +90,10 @@ class Consumer(Generic[K, V]):
         group_instance_id: makes this a static member, which keeps its partitions while it restarts (KIP-345).
         group_remote_assignor: for the "consumer" protocol: "uniform" or "range", by default the broker's choice.
         partition_assignment_strategy: for the "classic" protocol, best first: range, roundrobin, sticky,
-            cooperative-sticky. If all are cooperative, you read on during a rebalance.
+            cooperative-sticky. If all are cooperative, you keep reading during a rebalance.
         session_timeout, heartbeat_interval: for the "classic" protocol. With the other one the brokers decide.
         max_poll_interval: if you take longer to ask for the next record, the consumer leaves the group and others take
-            its partitions. It rejoins when you ask again. A rebalance waits for you as long.
+            its partitions. It rejoins when you ask again. A rebalance waits for you just as long.
         enable_auto_commit, auto_commit_interval: whether finished records are committed for you, and how often.
         on_assigned, on_revoked, on_lost: async functions that get partitions. They are called before the first record,
             after the last one (you can still commit), and when others may already have the partitions (`on_revoked` is
@@ -101,7 +101,7 @@ class Consumer(Generic[K, V]):
         auto_offset_reset: where to start without a committed offset, or when the offset is no longer in the log:
             "earliest", "latest", or "none" to raise an error.
         key_deserializer, value_deserializer: functions that turn bytes or None into keys and values. If one fails, the
-            iteration raises UndecodableRecord, which has the record. Iterate again to go on after it.
+            iteration raises UndecodableRecord, which has the record. Iterate again to continue after it.
         isolation_level: "read_committed" leaves out records of open and aborted transactions.
         fetch_min_bytes, fetch_max_wait: a broker answers when it has this many bytes, or after this time.
         fetch_max_bytes, max_partition_fetch_bytes: the most in one answer, and for one partition in it. A single larger
@@ -215,7 +215,7 @@ class Consumer(Generic[K, V]):
             ended = await self._stack.__aexit__(kind, error, tb)
         return ended
 
-    # What is read
+    # Assignment and positions
 
     async def assign(self, starts: Mapping[Place, Start], *, stop_at_end: bool = False) -> None:
         """Read these partitions, each (topic, number) from its start, and no others.
@@ -271,7 +271,7 @@ class Consumer(Generic[K, V]):
         return offset
 
     def seek(self, topic: str, partition: int, offset: int) -> None:
-        """Go on at this offset. ConfigurationError if the partition is not assigned."""
+        """Continue reading at this offset. ConfigurationError if the partition is not assigned."""
         if (topic, partition) not in self.assignment:
             raise ConfigurationError(f"{topic}-{partition} is not assigned")
         self._seek((topic, partition), offset)
@@ -331,8 +331,9 @@ class Consumer(Generic[K, V]):
         self._reading.handed_out.settle()
 
     def with_epochs(self, offsets: Mapping[Place, int]) -> dict[Place, OffsetAndMetadata]:
-        """Add leader epochs to offsets up to which this consumer has read. A consumer that goes on from there can then
-        tell whether the log was cut (KIP-320).
+        """Add leader epochs to offsets up to which this consumer has read.
+
+        A consumer that resumes from them can then detect log truncation (KIP-320).
         """
         from barnabas.client.groups.committed import OffsetAndMetadata
 

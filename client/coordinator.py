@@ -86,9 +86,9 @@ class Coordinator:
         """Repeat the request until the coordinator answers, within the request timeout.
 
         `error_of` returns the error code of the whole answer. If the coordinator has moved, is loading, is missing or
-        is not ready, the request is repeated. All other answers are returned. TimedOut when the time is over. Then the
-        connection is closed, unless this is `in_order`, because the next request on another connection might overtake
-        this one.
+        is not ready, the request is repeated. All other answers are returned. On timeout, this raises TimedOut and
+        closes the connection. With `in_order` the connection stays open, because a later request on another connection
+        could overtake this one.
         """
         backoff = self._cluster.backoff(f"{message.NAME} of {self}")
         while True:
@@ -110,7 +110,7 @@ class Coordinator:
             await backoff.wait(why)
 
     async def connection(self) -> ClientConnection:
-        """The connection to it, which knows the cluster's features and the versions that it serves. ConnectionLost."""
+        """The connection to the coordinator, with its features and API versions. Raises ConnectionLost."""
         return await self._cluster.to(self._node or await self.find(), purpose=self._purpose)
 
     async def find(self) -> Node:

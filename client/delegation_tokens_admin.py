@@ -1,4 +1,4 @@
-"""Delegation tokens (KIP-48): with one, a program logs in as its owner, without the owner's password."""
+"""Delegation tokens (KIP-48), which let a program log in as the token's owner without the owner's password."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ async def describe_delegation_tokens(cluster: Cluster, owners: Iterable[str] | N
 
 
 async def renew_delegation_token(cluster: Cluster, password: str, seconds: float | None) -> float:
-    """The new end. Raises BrokerError if the cluster refuses it."""
+    """The new expiry time. Raises BrokerError if the cluster refuses it."""
     period = -1 if seconds is None else round(1000 * seconds)
     request = RenewDelegationTokenRequest(hmac=base64.b64decode(password), renew_period_ms=period)
     response = await cluster.ask(request, RenewDelegationTokenResponse)

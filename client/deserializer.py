@@ -84,8 +84,9 @@ def _decode(deserializer: Any, data: bytes | None, record: ConsumerRecord, *, is
 
 
 class Interruptible(Generic[K, V]):
-    """An iterator that ends early where something must be looked up. After `look_up` it goes on with the same record.
-    Until then, the cursor is before that record.
+    """An iterator that stops early when a record needs a lookup.
+
+    After `look_up` it resumes with the same record. Until then, the cursor stays before that record.
     """
 
     def __init__(

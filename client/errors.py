@@ -41,7 +41,7 @@ class NoBrokersAvailable(ClientError):
 
 
 class AuthenticationFailed(ClientError):
-    """A broker refused the login, or its certificate is not trusted. The text says what helps."""
+    """A broker refused the login, or its certificate is not trusted. The message says how to fix it."""
 
 
 class TimedOut(ClientError):
@@ -51,11 +51,11 @@ class TimedOut(ClientError):
 
 
 class NoRegistryAvailable(TimedOut):
-    """No schema registry has given an answer. The text has the address and the reason."""
+    """No schema registry answered. The message has the address and the reason."""
 
 
 class SchemaRegistryError(ClientError):
-    """A schema registry refused a request. `code` is the registry's error code, and `status` HTTP's."""
+    """A schema registry refused a request. `code` is the registry's error code, and `status` the HTTP status."""
 
     def __init__(self, code: int, message: str, status: int) -> None:
         self.code = code
@@ -75,8 +75,8 @@ class UnreadableRecords(ClientError):
 class LogTruncated(ClientError):
     """An unclean election removed records that this consumer had read (KIP-320).
 
-    `offset` was the consumer's position. The log has changed from `end` on. Go on with `consumer.seek`, or set
-    `auto_offset_reset` to let the consumer decide.
+    `offset` was the consumer's position. The log differs from offset `end` onward. Continue with `consumer.seek`, or
+    set `auto_offset_reset` to let the consumer decide.
     """
 
     def __init__(self, topic: str, partition: int, offset: int, end: int) -> None:
@@ -91,7 +91,7 @@ class ClientClosed(ClientError):
 
 
 class ConfigurationError(ClientError):
-    """An argument or setting makes no sense. The text says which one, and what would work."""
+    """An argument or setting is invalid. The message says which one, and what would work."""
 
 
 def may_pass(code: ErrorCode) -> bool:

@@ -39,7 +39,7 @@ partitions.
 """
 
 PartitionKey = tuple[str, bytes, int]
-"""The topic, its id (ZERO_UUID if unknown) and the partition. A topic that was created again is another one."""
+"""The topic, its id (ZERO_UUID if unknown) and the partition. A recreated topic counts as a different topic."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -165,9 +165,7 @@ class FetchTask:
         )
 
     def end_sessions(self) -> None:
-        """Let the brokers forget the sessions, without waiting for their answers. The connections end with the
-        sessions.
-        """
+        """Ask the brokers to drop the fetch sessions, and retire their connections. Does not wait for responses."""
         for node_id, session in self._sessions.items():
             plan = session.end()
             node = self._cluster.view.nodes.get(node_id)
@@ -221,7 +219,7 @@ class FetchTask:
                     self._fetching.is_in_log(position, trio.current_time())
                 case ListedOffset(offset, _, leader_epoch):
                     if position.fetch_offset != UNKNOWN and self._fetching.reads(position):
-                        _log.warning("%s is not in the log; reading on at %s, %d", position, reset_to, offset)
+                        _log.warning("%s is not in the log; resuming at %s, %d", position, reset_to, offset)
                     self._fetching.reset(position, offset, leader_epoch)
                 case ClientError() as error:
                     self._fetching.not_answered(position, error, trio.current_time())
@@ -230,10 +228,10 @@ class FetchTask:
     async def _which_are_in_log(
         self, positions: Iterable[Position], found: Mapping[Place, ListedOffset | ClientError]
     ) -> list[Position]:
-        """Those whose offset is in the leader's log, though a broker has said that it is not.
+        """The positions whose offset is in the leader's log, although a broker reported it out of range.
 
-        A name may lead to the wrong broker, and its replica may be new and still empty. Only positions with a leader
-        epoch count, because a log may also have lost records and grown again since.
+        A host name may resolve to the wrong broker, whose replica may be new and still empty. Only positions with a
+        leader epoch count, because a log may also have lost records and grown again since.
         """
         doubtful = [position for position in positions if position.fetch_epoch >= 0]
         if not doubtful:
@@ -264,7 +262,7 @@ class FetchTask:
                     was = str(position)
                     if self._fetching.checked(position, leader_epoch, end):
                         _log.warning(
-                            "%s: records from %d on were lost by an unclean election; reading on there", was, end.offset
+                            "%s: records from %d on were lost by an unclean election; resuming there", was, end.offset
                         )
                 case ClientError() as error:
                     if error.retriable:

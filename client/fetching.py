@@ -9,12 +9,12 @@ These rules hold:
 - A partition is read from its leader, or from the replica that the leader prefers for this client (KIP-392). The
   replica is used while it serves the partition, and at most for `replica_lease`. Then the leader is asked again.
 - No fetch begins while `max_buffered` bytes are waiting for the user. So there is never more than that, plus one answer
-  from each broker, plus what was fetched of partitions before they were paused.
+  from each broker, plus the records already fetched for paused partitions.
 - If the partitions are assigned again during a fetch, its answer is dropped.
 - If a partition gets a leader of a later epoch, that leader is first asked whether it has the records that were read.
-  If an unclean election lost some of them, reading goes on where the logs differ (KIP-320).
-- If a log begins or ends elsewhere, the new position is looked up after the user got all fetched records. A partition
-  without a leader, or without an answer, does not delay the others.
+  If an unclean election lost some of them, reading resumes where the logs diverge (KIP-320).
+- If an offset is out of range, the new position is looked up after the user has received all fetched records. A
+  partition without a leader, or without an answer, does not delay the others.
 
 The driver carries out the `Work` that `drain` returns, and reports it with `fetched`, `failed`, `leaders_found`,
 `reset`, `checked` and `not_answered`. It calls `drain` again after any of these, when `next_batch` has made room, and
@@ -112,7 +112,7 @@ class Fetching:
         self._buffered = 0
 
     def add(self, positions: Iterable[Position]) -> None:
-        """Also read these partitions from there, whatever was read of them before."""
+        """Add these partitions at these positions, regardless of any earlier position."""
         for position in positions:
             self.remove({position.place})
             self._positions[position.place] = position
@@ -193,7 +193,7 @@ class Fetching:
         return self._buffered
 
     def reads(self, position: Position) -> bool:
-        """Whether the partition is still read in this way."""
+        """Whether this position is still the current one for its partition."""
         return self._positions.get(position.place) is position
 
     def next_batch(self) -> tuple[Position, Iterator[ConsumerRecord]] | None:
@@ -234,7 +234,7 @@ class Fetching:
         cursor.offset = max(cursor.offset, done)
 
     def _drop(self, position: Position) -> None:
-        """Later records of this partition must not be returned as if they followed."""
+        """Drop the partition's later records, which would otherwise be returned as if there were no gap."""
         self._chunks = deque(chunk for chunk in self._chunks if chunk.position is not position)
         self._buffered = sum(chunk.size for chunk in self._chunks)
 
@@ -373,8 +373,8 @@ class Fetching:
         except CorruptRecords as error:
             self._fail(position, UnreadableRecords(f"{position}: {error}"))
         if batches:
-            # The broker fills its answer from the first partition on, so a partition that got records is last next
-            # time. If one got only an incomplete batch, it moves forward, and gets the batch whole when it is first.
+            # The broker fills its response in partition order, so a partition that got records goes last next time. A
+            # partition that got only a partial batch moves toward the front, and gets the whole batch once it is first.
             self._positions[position.place] = self._positions.pop(position.place)
             position.fetch_offset, position.fetch_epoch = batches[-1].next_offset, batches[-1].leader_epoch
             size = len(answer.records)
@@ -419,21 +419,23 @@ class Fetching:
         return position.attempts > 0 and now - position.failing_since >= self._config.topic_patience
 
     def reset(self, position: Position, offset: int, leader_epoch: int = -1) -> None:
-        """The log begins or ends here, so go on from there. `leader_epoch`: its epoch, if the leader returned it."""
+        """The log begins or ends here, so resume from here. `leader_epoch`: its epoch, if the leader returned it."""
         position.busy = False
         position.go_to(offset, leader_epoch)
 
     def is_in_log(self, position: Position, now: float) -> None:
-        """Its offset is in the leader's log after all, so another broker has refused it. Ask the leader again, first
-        whether it has the records that were read.
+        """The offset is in the leader's log after all, so the refusal came from another broker.
+
+        Go back to the leader, and first check that it has the records that were read.
         """
         position.busy = position.reset = False
         position.checked_in = -1
-        self._retry(position, now, "a broker without its offset has answered for the leader")
+        self._retry(position, now, "a broker that lacks the offset answered in place of the leader")
 
     def checked(self, position: Position, leader_epoch: int, end: EpochEnd) -> bool:
-        """The leader of `leader_epoch` returned the end of the epoch of the last record that was read, or -1 if it does
-        not know. If the end is before that record, reading goes on there.
+        """The leader of `leader_epoch` has reported where the epoch of the last record that was read ends.
+
+        `end.offset` is -1 if the leader does not know. If the end is before that record, reading resumes there.
         """
         position.busy = False
         position.attempts, position.warned, position.checked_in = 0, False, leader_epoch

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 
 def system_property(name: str, environment: Mapping[str, str] = os.environ) -> str | None:
-    """The value, or None if it is not set. The last one counts."""
+    """The value, or None if it is not set. If it is set several times, the last value wins."""
     option = f"-D{name}="
     given = [word for word in environment.get("KAFKA_OPTS", "").split() if word.startswith(option)]
     return given[-1].removeprefix(option) if given else None

@@ -50,8 +50,8 @@ class Kerberos:
                 return context.step(challenge) or b""
             offered = context.unwrap(challenge).message
             if not offered or not offered[0] & NO_LAYER[0]:
-                raise SaslError("the broker wants protection by Kerberos, which Kafka does not have")
+                raise SaslError("the broker requires a Kerberos security layer, which Kafka does not support")
             self._has_chosen = True
             return bytes(context.wrap(NO_LAYER, False).message)
         except GSSError as error:
-            raise SaslError(f"the broker's answer is not Kerberos': {error}") from None
+            raise SaslError(f"the broker's answer is not valid Kerberos: {error}") from None

@@ -1,4 +1,4 @@
-"""The settings of a login with Kerberos, and the error of all logins. Light, because every login imports it."""
+"""Kerberos login settings, and the error type for all logins. Cheap to import, because every login needs it."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from barnabas.protocol.dataclass import dataclass
 
 EXTRA: Final = "pip install gssapi"
 NO_LAYER: Final = bytes((1, 0, 0, 0))
-"""Neither encryption nor signatures by Kerberos, and so no messages of that kind."""
+"""No Kerberos security layer: no encryption, no signatures, and therefore no wrapped messages."""
 
 
 class SaslError(Exception):
-    """The server's message makes no sense, or shows that the server does not know the password."""
+    """The server's message is invalid, or shows that the server does not know the password."""
 
 
 @dataclass(frozen=True, slots=True)

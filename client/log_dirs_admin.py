@@ -52,7 +52,7 @@ def _described(result: LogDirsAnswer.DescribeLogDirsResult) -> LogDirectoryDescr
 async def move_replicas(
     cluster: Cluster, broker: int, directories: Mapping[Place, str]
 ) -> dict[Place, BrokerError | None]:
-    """Have a broker's replicas lie in these log directories (KIP-113); what keeps each from going there."""
+    """Move a broker's replicas to these log directories (KIP-113). Returns the error for each replica, if any."""
     new = AlterReplicaLogDirsRequest
     topics: dict[tuple[str, str], list[int]] = {}
     for (topic, partition), path in directories.items():

@@ -15,7 +15,7 @@ class LoginNetwork:
 
     def __init__(self, below: Network, credentials: Credentials | None) -> None:
         self.credentials = credentials
-        """None: these servers want no login now."""
+        """None if these servers currently require no login."""
         self._below = below
 
     async def connect(self, host: str, port: int) -> Transport:

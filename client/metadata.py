@@ -127,7 +127,7 @@ class ClusterView:
         return True
 
     def forget_nodes(self, broker: int | None = None) -> None:
-        """Do not ask this broker any more, or none of the known ones (None)."""
+        """Stop sending requests to this broker, or to all known brokers if it is None."""
         self.nodes = {} if broker is None else {id_: node for id_, node in self.nodes.items() if id_ != broker}
 
 

@@ -93,9 +93,9 @@ def _list_offsets(message: Any, version: int) -> RequestMessage:
 
 def _list_groups(message: Any, version: int) -> RequestMessage:
     if message.types_filter:
-        raise _refuse(message, "asking for groups of some types", "3.8")
+        raise _refuse(message, "filtering groups by type", "3.8")
     if message.states_filter and version < 4:
-        raise _refuse(message, "asking for groups in some states", "2.6")
+        raise _refuse(message, "filtering groups by state", "2.6")
     return message  # type: ignore[no-any-return]
 
 
@@ -140,13 +140,13 @@ def _create_delegation_token(message: Any, version: int) -> RequestMessage:
 
 def _alter_reassignments(message: Any, version: int) -> RequestMessage:
     if not message.allow_replication_factor_change:
-        raise _refuse(message, "a refusal of other numbers of replicas", "4.1")
+        raise _refuse(message, "forbidding a change of the replication factor", "4.1")
     return message  # type: ignore[no-any-return]
 
 
 def _update_features(message: Any, version: int) -> RequestMessage:
     if message.validate_only:
-        raise _refuse(message, "only checking new levels", "3.3")
+        raise _refuse(message, "validating feature levels without changing them", "3.3")
     message.feature_updates = [
         type(update)(
             feature=update.feature,
@@ -162,7 +162,7 @@ def _list_transactions(message: Any, version: int) -> RequestMessage:
     if message.transactional_id_pattern is not None:
         raise _refuse(message, "a pattern of transactional ids", "4.1")
     if message.duration_filter >= 0 and version < 1:
-        raise _refuse(message, "asking for transactions of some age", "3.8")
+        raise _refuse(message, "filtering transactions by age", "3.8")
     return message  # type: ignore[no-any-return]
 
 

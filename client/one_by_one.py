@@ -1,4 +1,4 @@
-"""Makes one call for many entities, some at a time. Each entity gets a result or an error of its own."""
+"""Makes one call for many entities, a few at a time. Each entity gets a result or an error of its own."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ async def for_each(entities: Iterable[K], ask: Callable[[K], Awaitable[T]]) -> d
 
 
 def only(answers: Sequence[T], what: str) -> T:
-    """The answer about the one entity that was asked about. BrokerError if the broker has none."""
+    """The result for the single entity in the request. Raises BrokerError unless the broker returned exactly one."""
     if len(answers) != 1:
         text = f"The broker answered for {len(answers)} entities instead of one."
         raise BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, what, text)

@@ -1,7 +1,7 @@
 """Records on their way from a user's threads to the producer's thread.
 
-To switch between threads costs many times as much as to accept a record. So the user's threads leave their records
-here, and the producer's thread takes all of them at once. A user that is faster than the producer waits in `put`.
+Switching threads costs many times more than accepting a record. So the user's threads leave their records here, and the
+producer's thread takes all of them at once. A user that is faster than the producer waits in `put`.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ Headers = Sequence[tuple[str, Buffer | None]]
 
 _MOST_BYTES: Final = 1024 * 1024
 _PER_RECORD: Final = 200
-"""Bytes that each record takes here in addition."""
+"""The overhead of each record in the outbox, in bytes."""
 
 
 class Parcel:

@@ -1,8 +1,8 @@
 """Chooses the partition of a record. A core.
 
 A record with a key goes to the same partition as with every other Kafka client: murmur2 of the key, modulo the number
-of partitions. Records without a key stay with one partition until it got about a batch's worth of bytes, and then go to
-another (KIP-794). So batches are large, and partitions fill evenly. Partitions without a leader are skipped.
+of partitions. Records without a key stay with one partition until it has received about a batch's worth of bytes, and
+then go to another (KIP-794). So batches are large, and partitions fill evenly. Partitions without a leader are skipped.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Keys and certificates in files as people have them, as PEM text that OpenSSL reads whole.
+"""Converts users' key and certificate files to PEM text that OpenSSL can read in full.
 
 OpenSSL silently ignores a certificate after a byte order mark, and does not know UTF-16 or the line ends of old Macs.
 """
@@ -14,7 +14,7 @@ from barnabas.client.text_files import UnreadableText, decode_text
 
 
 class NotPem(ValueError):
-    """The file is neither PEM nor a PKCS12 store that can be opened. The text goes on behind the file's name."""
+    """The file is neither PEM nor a PKCS12 store that can be opened. The message is worded to follow the file name."""
 
 
 def is_pem(text: str) -> bool:

@@ -11,12 +11,12 @@ _LONGEST_HEAD: Final = 6
 
 
 def is_pkcs12(content: bytes) -> bool:
-    """Whether this is such a store."""
+    """Whether this is a PKCS #12 store."""
     return content[:1] == bytes((_SEQUENCE,)) and _VERSION in content[: _LONGEST_HEAD + len(_VERSION)]
 
 
 def pem_of_pkcs12(content: bytes, password: str | None) -> str:
-    """The key if there is one, its certificate, and all others.
+    """The key if there is one, its certificate, and all other certificates.
 
     The key is encrypted with the same password, because its next reader may need it in a file. ValueError says why the
     store cannot be opened.

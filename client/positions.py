@@ -119,7 +119,7 @@ class Position:
         self.reset = offset == UNKNOWN
 
     def go_to(self, offset: int, epoch: int = -1) -> None:
-        """Read on from there. The user's current records of this partition stay as they are."""
+        """Continue from this offset. The user's current records of this partition stay as they are."""
         self.cursor = Cursor(self.topic, self.partition, offset, self.end, epoch)
         self.start = (offset, epoch)
         """The offset at which reading began. A group that has committed nothing counts as being there."""
@@ -129,7 +129,7 @@ class Position:
         self.checked_in = -1
         """The last leader epoch whose leader was asked, and has the records that were read (KIP-320)."""
         self.reset = False
-        """Whether to look up the start or end of the log, and go on from there."""
+        """Whether to look up the start or end of the log, and resume from there."""
 
     @property
     def offset(self) -> int:

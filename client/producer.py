@@ -51,7 +51,7 @@ class Producer(Generic[K, V]):
     """Sends records in batches, in order within each partition. By default retries never store a record twice.
 
     Open it with `async with`. The end of the block waits for records that are not yet acknowledged, at most for the
-    delivery timeout. Receipts, and the logger `barnabas.client`, tell of those that failed.
+    delivery timeout. Receipts, and the logger `barnabas.client`, report the records that failed.
     """
 
     @settings_of("Producer")
@@ -136,7 +136,7 @@ class Producer(Generic[K, V]):
         nursery = await self._stack.enter_async_context(Background())
         self._stack.push_async_exit(self._close)
         nursery.start_soon(self._sender.run, nursery)
-        self._now = trio.lowlevel.current_clock().current_time  # asked for each record, without trio's way to it
+        self._now = trio.lowlevel.current_clock().current_time  # called for each record, so skip trio's lookup
         self._open = True
         return self
 
@@ -179,7 +179,7 @@ class Producer(Generic[K, V]):
         checkpoint only once a batch.
         """
         if self._sender.woken:
-            await trio.lowlevel.checkpoint()  # the sender has work since a batch was begun, and could not run yet
+            await trio.lowlevel.checkpoint()  # let the sender run: it has had work since a batch was started
         key_bytes: Any = key
         value_bytes: Any = value
         if self._serializers is not None:
@@ -221,7 +221,7 @@ class Producer(Generic[K, V]):
         return known
 
     async def _wait_for_room(self, size: int) -> None:
-        """Wait until a record of this size fits in. A record that never would goes alone."""
+        """Wait until the buffer has room for a record of this size. A record that can never fit is sent alone."""
         while self._open and self._batcher.buffered and self._batcher.buffered + size > self._buffer_memory:
             await self._sender.room.wait()
 
@@ -259,9 +259,9 @@ class Producer(Generic[K, V]):
     async def commit_transaction(self) -> None:
         """Wait until all records are acknowledged, and commit the transaction.
 
-        If the call raises TimedOut or is cancelled, the transaction may be committed or not. Then call it again until
-        it returns; the producer can do nothing else before. If it is cancelled before all records are acknowledged, the
-        transaction is aborted.
+        If the call raises TimedOut or is cancelled, the transaction may or may not be committed. Call it again until it
+        returns. The producer can do nothing else until then. If it is cancelled before all records are acknowledged,
+        the transaction is aborted.
         """
         transactions = self._transactional()
         if not transactions.is_committing:
@@ -304,7 +304,7 @@ class Producer(Generic[K, V]):
         await self._abort(transactions)
 
     async def _abort(self, transactions: Transactions) -> None:
-        """Batches that are still under way end here."""
+        """Fail the batches that are still pending, and abort."""
         self._sender.fail_all("the transaction was aborted")
         await transactions.end_in_time(commit=False)
 
@@ -329,7 +329,7 @@ class Producer(Generic[K, V]):
     async def send_offsets_of(
         self, group: str, member: Generation, offsets: Mapping[Place, int | OffsetAndMetadata]
     ) -> None:
-        """Like `send_offsets`, for a consumer in another place that gave you its `group_metadata`."""
+        """Like `send_offsets`, for a consumer that runs elsewhere and gave you its `group_metadata`."""
         from barnabas.client.groups.committed import OffsetAndMetadata
 
         chosen = {

@@ -1,4 +1,4 @@
-"""Asks for the limits of clients, and changes them (KIP-546)."""
+"""Admin calls that describe and change client quotas (KIP-546)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _DEFAULT: Final = 1
 
 
 async def describe_quotas(cluster: Cluster, entity: QuotaEntity, *, exact: bool) -> dict[QuotaEntity, dict[str, float]]:
-    """The limits of each entity that has the names of this one."""
+    """The quotas of each entity that matches every name set in `entity`."""
     new = DescribeClientQuotasRequest
     components = [
         new.ComponentData(entity_type=kind, match_type=_DEFAULT if name is None else _EXACT, match=name)
@@ -54,7 +54,7 @@ async def alter_quotas(
 
 
 def _names(entity: QuotaEntity) -> list[tuple[str, str | None]]:
-    """By type, as on the wire, which has None for a default."""
+    """The entity's names by type, in wire form: None stands for the default."""
     names = ((kind, getattr(entity, field)) for field, kind in _FIELDS.items())
     return [(kind, name or None) for kind, name in names if name is not None]
 

@@ -13,8 +13,9 @@ from barnabas.protocol.dataclass import dataclass
 
 @dataclass(frozen=True, slots=True)
 class RecordMetadata:
-    """The place of a record in the log. `offset` is -1 if the broker does not tell it (acks=0); `timestamp` is
-    in ms.
+    """The position of a record in the log.
+
+    `offset` is -1 if the broker does not report it (acks=0). `timestamp` is in ms.
     """
 
     topic: str

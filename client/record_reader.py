@@ -85,7 +85,7 @@ def read_records(batch: RecordBatch, position: Cursor) -> Iterator[ConsumerRecor
             else:
                 begin, at = at, at + (raw >> 1)
                 if at > stop:
-                    raise CorruptRecords(f"a value ends {at - stop} bytes behind its record")
+                    raise CorruptRecords(f"a value ends {at - stop} bytes past the end of its record")
                 value = data[begin:at]
             headers: list[tuple[str, bytes | None]] = []
             if data[at]:
@@ -93,7 +93,7 @@ def read_records(batch: RecordBatch, position: Cursor) -> Iterator[ConsumerRecor
             else:
                 at += 1
             if at != stop:
-                raise CorruptRecords(f"a record ends {at - stop} bytes behind its end")
+                raise CorruptRecords(f"a record ends {at - stop} bytes past its declared end")
             if not first <= offset < last:
                 if offset < first:
                     continue
@@ -158,7 +158,7 @@ def _field(data: bytes, at: int, stop: int) -> tuple[bytes | None, int]:
         return None, at
     end = at + (raw >> 1)
     if end > stop:
-        raise CorruptRecords(f"a field ends {end - stop} bytes behind its record")
+        raise CorruptRecords(f"a field ends {end - stop} bytes past the end of its record")
     return data[at:end], end
 
 

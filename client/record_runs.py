@@ -22,7 +22,7 @@ _DELTAS: Final = {VARINTS[delta]: delta for delta in range(8192)}
 _LARGEST: Final = 1 << 62
 _MOST_TIME_BYTES: Final = 2
 LEAST: Final = 8
-"""The least number of records in a run, because to begin one costs as much as to read this many."""
+"""The shortest run worth reading this way: starting a run costs as much as reading this many records."""
 
 
 class Shape:
@@ -31,9 +31,7 @@ class Shape:
     __slots__ = ("length", "size", "struct", "value_length")
 
     def __init__(self, record: bytes, value: bytes, delta: int) -> None:
-        """`record`: the whole record with its length. `delta`: that of its offset. ValueError if it has no such
-        shape.
-        """
+        """`record`: the whole record with its length. `delta`: its offset delta. ValueError if it has another shape."""
         value_length = b"\1" + VARINTS[len(value)]  # after the missing key
         length_size, offset_size = 1 if record[0] < 0x80 else 2, len(VARINTS[delta])
         rest = length_size + 1 + offset_size + len(value_length) + len(value) + 1  # with attributes, without headers

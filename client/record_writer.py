@@ -85,7 +85,7 @@ def _gather(records: Iterable[Fields], pieces: list[Buffer]) -> int:
             elif timestamp > latest:
                 latest = timestamp
             before = timestamp
-            since = b"\0" + varints[_wrapped(timestamp - first)]  # the attributes before it are none
+            since = b"\0" + varints[_wrapped(timestamp - first)]  # preceded by the empty attributes byte
         place = varints[number]
         if key is None and value is not None and not headers:
             length = varints[len(value)]
@@ -114,5 +114,5 @@ def _with_length(field: bytes) -> bytes:
 
 
 def _wrapped(number: int) -> int:
-    """A difference of timestamps wraps around, and does so again when it is read."""
+    """A timestamp delta wraps around on overflow, and wraps back when it is read."""
     return number if -_INT64 <= number < _INT64 else (number + _INT64) % (2 * _INT64) - _INT64

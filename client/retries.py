@@ -10,7 +10,8 @@ _MOST: Final = 1.0
 
 
 def retry_pause(retries: int, jitter: float) -> float:
-    """Seconds before the next attempt after this many retries. They double each time up to a bound, with a random part.
-    `jitter` is from 0 to 1.
+    """Seconds to wait after this many retries.
+
+    The wait doubles each time, up to a limit. `jitter`, from 0 to 1, varies it at random.
     """
     return min(_FIRST * 2.0 ** min(retries, _DOUBLINGS), _MOST) * (0.8 + 0.4 * jitter)

@@ -1,7 +1,7 @@
 """A client's side of SASL: PLAIN (RFC 4616), SCRAM (RFC 5802, RFC 7677) and OAUTHBEARER (RFC 7628). A core.
 
 PLAIN sends the password, so use it only with TLS. SCRAM never sends it. Both sides prove that they know it, so the
-client notices a broker that would accept anybody. There are four messages:
+client notices a broker that would accept any password. There are four messages:
 
     client-first   n,,n=USER,r=NONCE
     server-first   r=NONCE+MORE,s=SALT,i=ITERATIONS
@@ -37,7 +37,7 @@ _TOKEN: Final = re.compile(r"[-_~+/.a-zA-Z0-9]+=*")
 _SEPARATOR: Final = "\x01"
 _LEAST_ITERATIONS: Final = 4096
 _MOST_ITERATIONS: Final = 1_000_000
-"""They are computed in one go, which takes about half a second. A broker must not be able to stop us for longer."""
+"""This many take about half a second, without a pause. A broker must not be able to block us for longer."""
 
 
 class Conversation(Protocol):
@@ -98,7 +98,7 @@ class Plain:
 
 
 class Bearer:
-    """One message with the token. If the broker refuses it, it wants an answer before it says so."""
+    """One message with the token. If the broker rejects it, the broker waits for a reply before it fails the login."""
 
     def __init__(self, token: str) -> None:
         if not _TOKEN.fullmatch(token):
@@ -113,7 +113,7 @@ class Bearer:
 
 
 class Scram:
-    """See the module's text. `hash_name` as hashlib has it."""
+    """See the module's text. `hash_name` is a hashlib name."""
 
     def __init__(self, hash_name: str, username: str, password: str, nonce: str, extensions: str = "") -> None:
         self._hash: Final = hash_name

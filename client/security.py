@@ -27,7 +27,7 @@ class SecuritySettings(TypedDict, total=False):
 
     security_protocol: PLAINTEXT, SSL (encrypted), SASL_SSL (encrypted, with a login) or SASL_PLAINTEXT.
     ssl_context: your own `ssl.SSLContext`, instead of the other `ssl_` settings.
-    ssl_cafile: a file with the authorities that you trust, by default those of the system.
+    ssl_cafile: a file with the certificate authorities that you trust, by default those of the system.
     ssl_certfile, ssl_keyfile, ssl_key_password: files with your certificate chain and its key, for brokers that ask for
         them. Both may be in one file.
     ssl_ca_password: opens `ssl_cafile`, if that is a PKCS12 store.
@@ -35,7 +35,7 @@ class SecuritySettings(TypedDict, total=False):
     sasl_mechanism, sasl_username, sasl_password: the login.
     sasl_kerberos_service_name, sasl_kerberos_keytab, sasl_kerberos_principal: for GSSAPI. Without a keytab, the tickets
         of `kinit` are used.
-    sasl_tokenauth: whether these are the id and the password of a delegation token. With SCRAM only.
+    sasl_tokenauth: whether username and password are the id and the password of a delegation token. With SCRAM only.
     sasl_oauthbearer_token: for OAUTHBEARER, a function that returns a token. It may be async, and is called for each
         new connection.
     sasl_oauthbearer_token_endpoint_url, sasl_oauthbearer_client_credentials_client_id,
@@ -71,7 +71,7 @@ SETTINGS: Final = tuple(SecuritySettings.__annotations__)
 
 @dataclass(frozen=True, slots=True)
 class Security:
-    """The result of the settings: what each connection needs. None means without."""
+    """The security that each connection needs, built from the settings. None means that part is not used."""
 
     tls: ssl.SSLContext | None = None
     credentials: Credentials | None = None
@@ -93,7 +93,7 @@ def security_of(settings: SecuritySettings) -> Security:
 
 
 def check_not_beside_cluster(settings: SecuritySettings) -> None:
-    """Refuse security settings beside an open Cluster, which has its own."""
+    """Refuse security settings given together with an open Cluster, which has its own."""
     if settings:
         raise ConfigurationError(f"{next(iter(settings))} cannot be used with an open Cluster: give it to the Cluster")
 
@@ -150,7 +150,7 @@ def _file(settings: SecuritySettings, name: str, copies: ExitStack, password: st
 
 
 def _shown(value: str | None) -> str | None:
-    """For messages, which must not have the text of a key."""
+    """The value as error messages show it. They must never contain the text of a key."""
     return "(PEM text)" if value is not None and is_pem(str(value)) else value
 
 

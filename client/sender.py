@@ -50,7 +50,7 @@ class Sender:
         self._finish(self._batcher.fail_all(ClientClosed(why)))
 
     async def run(self, nursery: trio.Nursery) -> None:
-        """Until cancelled; requests are tasks of `nursery`."""
+        """Run until cancelled. Requests run as tasks of `nursery`."""
         try:
             while True:
                 self._work, self.woken = trio.Event(), False
@@ -58,7 +58,7 @@ class Sender:
                 with trio.move_on_at(self._batcher.next_deadline()):
                     await self._work.wait()
         finally:
-            # Whatever ended this task, no one must be left waiting for it.
+            # However this task ended, no caller may be left waiting for it.
             self.fail_all("the producer stopped before the record was acknowledged")
 
     def _send_what_is_due(self, nursery: trio.Nursery) -> None:
@@ -179,7 +179,7 @@ class Sender:
             topic_data=topics.values(),
         )
 
-    # -- what became of it ---------------------------------------------------------------------------------------
+    # -- outcomes ------------------------------------------------------------------------------------------------
 
     def _answered(self, answers: dict[Place, Answer], batches: Iterable[Batch]) -> None:
         now = trio.current_time()

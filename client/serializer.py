@@ -28,7 +28,7 @@ class TopicSerializer(ABC, Generic[T]):
 
 
 class Serializers:
-    """One for keys and one for values. Without a serializer, they stay as they are."""
+    """The key serializer and the value serializer. Data without a serializer is left unchanged."""
 
     def __init__(self, of_key: Callable[[Any], Any] | None, of_value: Callable[[Any], Any] | None) -> None:
         self._of_key: Final = of_key

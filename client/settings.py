@@ -40,8 +40,8 @@ def settings_of(client: str) -> Callable[[Init], Init]:
 def _nearest(name: str, known: tuple[str, ...]) -> str:
     from difflib import get_close_matches
 
-    parts = [each for each in known if name.startswith(f"{each}_")]  # Kafka's group_id and linger_ms are ours, but for
-    found = parts or get_close_matches(name, known, 1)  # an ending that says the unit or the obvious
+    parts = [each for each in known if name.startswith(f"{each}_")]  # Kafka's names often add a suffix to ours,
+    found = parts or get_close_matches(name, known, 1)  # as in group_id and linger_ms
     return f"; did you mean {max(found, key=len)!r}?" if found else f"; it has {', '.join(known)}"
 
 

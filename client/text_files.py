@@ -2,7 +2,7 @@
 
 Editors, spreadsheets and shells encode the same text in many ways. This module follows everything that a file says
 about itself: a byte order mark, UTF-16 and UTF-32 with or without one, and the line ends of Windows and old Macs. It
-does not guess. Bytes that are not UTF-8 are an error with their place, unless the format has a rule for them.
+does not guess. Bytes that are not UTF-8 raise an error with their position, unless the format has a rule for them.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _MARKED_LINE: Final = re.compile(f"^{BYTE_ORDER_MARK}+", re.MULTILINE)
 
 
 class UnreadableText(ValueError):
-    """The text cannot be read. `line` and `column` count from 1. `reason` says why, and what helps."""
+    """The text cannot be read. `line` and `column` count from 1. `reason` says why, and how to fix it."""
 
     def __init__(self, reason: str, line: int, column: int | None = None) -> None:
         super().__init__(f"line {line}" + (f", column {column}" if column is not None else "") + f": {reason}")
@@ -62,7 +62,7 @@ def decode_text(data: bytes, *, otherwise: str | None = None) -> str:
         text = data.decode(otherwise)
     text = _LINE_END.sub("\n", text)
     if BYTE_ORDER_MARK in text:
-        text = _MARKED_LINE.sub("", text)  # files that were joined have one in the middle
+        text = _MARKED_LINE.sub("", text)  # concatenated files have a byte order mark in the middle
     if "\0" in text:
         raise _at("a zero byte, which no text file has", text, text.index("\0"))
     return text

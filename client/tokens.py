@@ -23,7 +23,7 @@ TokenFunction: TypeAlias = Callable[[], str | Awaitable[str]]
 TokenSource: TypeAlias = Callable[[], Awaitable[str]]
 
 _SHARE_OF_LIFETIME: Final = 0.8
-"""A token is used again for this part of its lifetime, as in Kafka."""
+"""A token is reused for this fraction of its lifetime, as in Kafka."""
 
 
 def own_tokens(function: TokenFunction) -> TokenSource:
@@ -65,7 +65,7 @@ class TokenEndpoint:
         self._address: Final = address
         self._is_file: Final = address.startswith("file:")
         if not self._is_file and not (client_id and secret):
-            raise ValueError(f"{address} gives tokens for a client's id and secret, and one of them is missing")
+            raise ValueError(f"{address} needs a client id and a secret, and one of them is missing")
         names = [quote_plus(text) if urlencode_header else text for text in (client_id or "", secret or "")]
         self._authorization: Final = base64.b64encode(":".join(names).encode()).decode()
         fields = {"grant_type": "client_credentials"} | ({"scope": scope} if scope else {})
@@ -76,7 +76,7 @@ class TokenEndpoint:
         self._asking: Final = trio.Lock()
 
     async def __call__(self) -> str:
-        """OSError if there is none."""
+        """Get a token. Raises OSError if none is available."""
         async with self._asking:
             if time.time() >= self._good_until:
                 self._token, lifetime = await self._ask()

@@ -1,16 +1,16 @@
 """A producer's transactions: begin, enrol partitions, commit offsets with them, commit or abort (KIP-98, KIP-890).
 
     NEW -> READY -> OPEN -> COMMITTING -> READY -> ...
-    NEW         the next transaction asks for the producer id and its epoch, and so fences whoever had the transactional
-                id before
-    OPEN        records may be sent; a batch that fails, or offsets that are refused, leave nothing but to abort
-    ABORTING    an abort had no answer: the next transaction begins with asking for it again
-    COMMITTING  until an answer comes nobody knows whether the transaction is committed: only to commit again is allowed
-    FAILED      another producer has taken the transactional id, or the coordinator refuses us: for good
+    NEW         The next transaction requests the producer id and epoch. This fences the previous producer with the
+                same transactional id.
+    OPEN        Records may be sent. After a failed batch or refused offsets, the transaction can only be aborted.
+    ABORTING    An abort got no response. The next transaction first repeats it.
+    COMMITTING  The outcome is unknown until a response arrives. The only allowed call is another commit.
+    FAILED      Another producer has taken the transactional id, or the coordinator refuses us. This state is final.
 
-Two protocols, chosen by the cluster's feature `transaction.version`. From 2 on partitions join by being written to, and
-the end of each transaction brings the next epoch. Before, partitions are added first, and the epoch is raised only
-after an abort that left it unknown what the brokers have (KIP-360).
+The cluster's `transaction.version` feature selects one of two protocols. From version 2, a partition joins the
+transaction with its first write, and the end of each transaction bumps the epoch. Before version 2, partitions are
+added first. The epoch is then bumped only after an abort that leaves the brokers' state unknown (KIP-360).
 """
 
 from __future__ import annotations
@@ -154,8 +154,10 @@ class Transactions:
         self._use(response.producer_id, response.producer_epoch)
 
     async def _abort_again(self) -> None:
-        """The coordinator may have aborted or not. A request for a producer id would also abort, but with an epoch that
-        this producer does not know, so it would seem to be fenced.
+        """Repeat an abort whose outcome is unknown.
+
+        Requesting a producer id would also abort, but with an epoch that this producer does not know. The producer
+        would then appear to be fenced.
         """
         response = await self._ask_for_end(commit=False)
         if self._second and not response.error_code:
@@ -163,9 +165,9 @@ class Transactions:
             return
         if response.error_code not in _FENCED and response.error_code != ErrorCode.INVALID_TXN_STATE:
             self._check(response.error_code)
-        # Batches that were under way may still reach the brokers, and must not count for the next transaction. So that
-        # needs another epoch. If the coordinator has aborted the transaction by itself, its answer shows whether
-        # another producer has the id.
+        # Batches that were in flight may still reach the brokers, and must not count toward the next transaction. That
+        # transaction therefore needs a new epoch. If the coordinator aborted the transaction by itself, its response
+        # shows whether another producer has the id.
         await self._initialise()
 
     async def _is_second(self) -> bool:
@@ -205,7 +207,7 @@ class Transactions:
     async def commit_offsets(self, group: str, offsets: Mapping[Place, OffsetAndMetadata], member: Generation) -> None:
         """Commit offsets of a group together with the transaction.
 
-        CommitFailed if the group has gone on. Then the transaction can only be aborted.
+        Raises CommitFailed if the group has moved on without this member. Then the transaction can only be aborted.
         """
         self.check_open()
         if not offsets:

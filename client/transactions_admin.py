@@ -1,8 +1,8 @@
 """Admin calls for transactions: list and describe them, and find and abort those that hang (KIP-664).
 
-A transaction hangs if a partition waits for its end, but its coordinator does not know this. Readers of committed
-records then stop there for good. To find it, three things are compared: the partitions' producers, the transactional
-ids of these producers, and the partitions in the transactions of these ids. An operator then has the end written.
+A transaction hangs if a partition waits for its end, but its coordinator does not know this. `read_committed` consumers
+then stall there forever. Finding it takes a comparison of three things: the partitions' producers, the transactional
+ids of these producers, and the partitions in the transactions of these ids. An operator can then abort it.
 """
 
 from __future__ import annotations
@@ -216,7 +216,7 @@ async def find_hanging(
 
 
 def _will_be_ended(known: TransactionDescription | ClientError, place: Place) -> bool:
-    """Whether the coordinator will write an end to the partition."""
+    """Whether the coordinator will write an end marker to the partition."""
     if isinstance(known, BrokerError) and known.code == ErrorCode.TRANSACTIONAL_ID_NOT_FOUND:
         return False
     if isinstance(known, ClientError):

@@ -1,5 +1,6 @@
-"""Asks for users with passwords for SCRAM, and changes them (KIP-554). No password is sent: the cluster gets what it
-needs to check one.
+"""Admin calls that describe and change SCRAM credentials (KIP-554).
+
+Passwords are never sent. The cluster gets only the data that it needs to verify them.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ async def set_password(cluster: Cluster, user: str, password: str, mechanism: st
 
 
 async def remove_password(cluster: Cluster, user: str, mechanism: str) -> None:
-    """Raises BrokerError if there is none."""
+    """Raises BrokerError if the user has no such password."""
     new = AlterUserScramCredentialsRequest
     await _alter(cluster, new(deletions=[new.ScramCredentialDeletion(name=user, mechanism=_number(mechanism))]))
 

@@ -1,6 +1,6 @@
-"""Asks the few addresses that logins with OAUTHBEARER need: where tokens come from, and the keys that signed them.
+"""Fetches the URLs that OAUTHBEARER logins need: the token endpoint, and the keys that signed the tokens.
 
-As in Apache Kafka, an address in a setting is asked only if the user who starts the program has allowed it. So settings
+As in Apache Kafka, a URL in a setting is fetched only if the user who starts the program has allowed it. So settings
 from elsewhere cannot make a program talk to any server that it reaches:
 
     KAFKA_OPTS="-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=https://id.example/token,https://id.example/keys"
@@ -31,7 +31,7 @@ _PIECE: Final = 1 << 16
 
 
 def check_address(address: str, environment: Mapping[str, str] = os.environ) -> None:
-    """Raise ValueError with the reason if this address may not be asked."""
+    """Raise ValueError with the reason if this address may not be fetched."""
     scheme = urlsplit(address).scheme
     if scheme not in ("http", "https", "file"):
         raise ValueError(f"{address} begins neither with https:// nor with http:// or file://")
@@ -49,7 +49,7 @@ async def fetch(
 ) -> bytes:
     """The content of an address. With a body it is a POST. OSError has the reason if there is no good answer.
 
-    Redirections are not followed, because they would lead to addresses that nobody has allowed.
+    Redirects are not followed, because they could lead to addresses that are not allowed.
     """
     work = partial(_fetch, address, body, headers or {}, tls)
     with trio.move_on_after(_SECONDS):

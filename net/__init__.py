@@ -1,5 +1,5 @@
-"""Sockets on trio behind a small interface; client and server use it, the simulation replaces it.
+"""Sockets on trio behind a small interface. The client and the server use it, and the simulation replaces it.
 
-`transport` says what a connection is and implements it on TCP, `frames` cuts bytes into frames, `memory` is a network
-inside the process for tests. Every layer above `net` may import it; it knows only `protocol`.
+`transport` defines a connection and implements it on TCP. `frames` splits bytes into frames. `memory` is an in-process
+network for tests. Every layer above `net` may import it. It depends only on `protocol`.
 """

@@ -1,4 +1,4 @@
-"""Reads and writes addresses as `host:port`, with the hosts of IPv6 in brackets."""
+"""Reads and writes addresses as `host:port`, with IPv6 hosts in brackets."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ _HOST_PORT: Final = re.compile(r"(?:\[([0-9a-fA-F:%.]+)\]|([^\[\]/:\s]*)):(\d{1,
 
 
 def parse_host_port(text: str) -> tuple[str, int]:
-    """The host, "" for none, and the port of `host:port` or `[host]:port`. ValueError for anything else."""
+    """Split `host:port` or `[host]:port` into host ("" if omitted) and port. ValueError for anything else."""
     match = _HOST_PORT.fullmatch(text.strip())
     if match is None or int(match.group(3)) > 65535:
         raise ValueError(f"{text!r} is not host:port")
@@ -28,7 +28,7 @@ def host_of(peer: str) -> str:
 
 def is_loopback(host: str) -> bool:
     """Whether only programs on the same machine reach this address."""
-    import ipaddress  # for few nodes
+    import ipaddress  # few nodes need it
 
     try:
         return ipaddress.ip_address(host).is_loopback

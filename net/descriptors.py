@@ -11,9 +11,7 @@ from contextlib import suppress
 from typing import Final
 
 SHORTAGES: Final = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
-"""Errors of the operating system that do not concern the file or the peer: something has run out, and may be available
-again later.
-"""
+"""OS errors that are not caused by the file or the peer: a resource has run out, and may be available later."""
 
 _FALLBACKS: Final = (1 << 20, 1 << 16, 10_240)
 """Some systems call the hard limit infinite and refuse to set it. macOS takes the last one."""

@@ -26,7 +26,7 @@ _TLS: Final = (b"\x15\x03", b"\x16\x03")  # an alert, a handshake
 
 
 def foreign_protocol(length: int) -> str | None:
-    """HTTP, TLS, or the characters that it begins with; None for what may be a frame's length."""
+    """Name the protocol: HTTP, TLS, or its first characters. None if the bytes could be a frame length."""
     beginning = (length & 0xFFFFFFFF).to_bytes(4, "big")
     if beginning.startswith(_TLS):
         return "TLS"
@@ -40,4 +40,4 @@ HTTP_ANSWER: Final = (
     b"HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
     b"This port speaks Kafka's protocol, not HTTP. Use it as bootstrap.servers of a Kafka client.\n"
 )
-"""For a browser."""
+"""The response for a browser that connects to a Kafka port."""

@@ -1,12 +1,12 @@
-"""Cuts a stream of bytes into frames: four bytes of length, then that many bytes.
+"""Splits a stream of bytes into frames: a four-byte length, then that many bytes.
 
-Small frames are read ahead together: `receive_nowait` receives into a scratch buffer, calls `feed`, and the frames
-in it are copied out. A frame that is not whole yet gets one buffer of its exact size; while `target` is not None the
-shell receives straight into it and calls `filled`. So a large frame is copied only as far as the scratch buffer held
-its beginning.
+Small frames are read together: `receive_nowait` receives into a scratch buffer and calls `feed`, which copies the
+frames out. An incomplete frame gets one buffer of its exact size. While `target` is not None, the shell receives
+straight into it and calls `filled`. So only the start of a large frame is copied: the part that was in the scratch
+buffer.
 
-A peer that announces a large frame and never sends it must cost nothing: above `_LAZY_ABOVE` bytes the buffer is an
-anonymous mapping, whose pages exist only once they are written.
+A peer that announces a large frame and never sends it must cost nothing. Above `_LAZY_ABOVE` bytes, the buffer is
+therefore an anonymous mapping, whose pages are allocated only when they are written.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class NoMemoryForFrame(OSError):
 
 
 class FrameReader:
-    """Bytes in, frames out. A frame is a writable memoryview of a buffer that nobody else uses, without the length."""
+    """Bytes in, frames out. A frame is a writable memoryview of a buffer of its own, without the length."""
 
     __slots__ = ("_head", "_received", "drained", "frames", "max_bytes", "target")
 
@@ -63,7 +63,7 @@ class FrameReader:
         self.target: memoryview | None = None
         """The place for the next bytes: the missing part of a frame whose length is known."""
         self.drained = False
-        """Whether the last call took everything that there was. Then the next call needs no system call."""
+        """Whether the last call read all available bytes. If so, the next call needs no system call."""
         self._received: memoryview | None = None
         self._head = b""
         self.max_bytes = max_bytes

@@ -1,18 +1,19 @@
 """A network inside the process: the same `Transport` and `Network`, without sockets, for tests and the simulation.
 
-Works on trio's clock, so a MockClock makes its latencies take no time. Bytes arrive whole and in order after the
-latency; a connection holds at most `capacity` bytes that are not yet read, so that senders meet a full socket as they
-do in the world.
+It runs on trio's clock, so with a MockClock its latencies take no real time. Bytes arrive intact and in order after the
+latency. A connection holds at most `capacity` unread bytes, so senders can run into a full socket, as on a real
+network.
 
-What goes wrong in a network is asked for here, and never happens by itself:
-- `Route.cut`: nothing arrives any more from one host at another, until `Route.heal`. Connections live on, and what was
-  sent meanwhile arrives afterwards, as if TCP had sent it again;
-- `MemoryTransport.abort`: a connection is lost, with what was on its way;
-- `MemoryTransport.lose_here`: the same on one side, and the other one is not told: the connection is half open;
-- `MemoryTransport.clog`: nothing arrives here any more on this connection, until `unclog`; what is sent from here does;
-- `MemoryNetwork.redirect`: a name means another host, for connections that are made from now on;
-- `MemoryNetwork.die`: the process that uses the network has ended, and the kernel closes what it had;
-- `MemoryNetwork.reset`: the host has come back and knows nothing of the connections that it had.
+Faults never happen by themselves. These calls inject them:
+
+- `Route.cut`: nothing gets from one host to another until `Route.heal`. Connections stay open. Bytes sent meanwhile
+  arrive afterwards, as if TCP had retransmitted them.
+- `MemoryTransport.abort`: a connection is lost, along with the bytes in transit.
+- `MemoryTransport.lose_here`: the same on one side only. The other side is not told, so the connection is half open.
+- `MemoryTransport.clog`: this end receives nothing until `unclog`. It can still send.
+- `MemoryNetwork.redirect`: a name resolves to another host for new connections.
+- `MemoryNetwork.die`: the process that uses the network has exited, and the kernel closes its sockets.
+- `MemoryNetwork.reset`: the host has restarted and has forgotten its connections.
 """
 
 from __future__ import annotations
@@ -190,7 +191,7 @@ class _Wires:
 
 
 class MemoryNetwork:
-    """The network as one process on one host sees it. `at` returns the same network for another one."""
+    """The network as one process on one host sees it. `at` returns the same network as another process sees it."""
 
     def __init__(
         self,
@@ -233,7 +234,8 @@ class MemoryNetwork:
     def redirect(self, name: str, host: str | None) -> None:
         """From now on the name leads to this host, for every client. None: to the host with that name.
 
-        Connections under the old meaning are lost, because there is another machine at that address now.
+        Connections made through an earlier redirect of the name are lost, because there is another machine at that
+        address now.
         """
         for transport in self._wires.names.pop(name, (name, []))[1]:
             transport.abort()
@@ -282,12 +284,12 @@ class MemoryNetwork:
 
     @property
     def transports(self) -> list[MemoryTransport]:
-        """The ends on this host of connections on which something can still happen."""
+        """This host's ends of the connections that are not done yet."""
         self._transports = [each for each in self._transports if not each.is_done]
         return self._transports
 
     def die(self) -> None:
-        """The process has ended: its listeners and connections close, and it makes no new ones."""
+        """The process has exited: its listeners and connections close, and it makes no new ones."""
         self._is_dead = True
         for listener in [each for each in self._wires.listeners.values() if each.network is self]:
             listener.close()
@@ -346,7 +348,7 @@ def _pair(
 
 
 def _joined(parts: Sequence[Part], enough: int) -> memoryview:
-    """The parts as one piece, as far as the first `enough` bytes need them."""
+    """Join as many parts as are needed to cover the first `enough` bytes."""
     if len(parts) == 1:
         return _bytes_of(parts[0])
     joined = bytearray()

@@ -16,20 +16,20 @@ _PRUNE_ABOVE: Final = 64
 
 
 class Alarm(Protocol):
-    """Wakes the one task that reads what comes in one direction of a connection. Times are trio's."""
+    """Wakes the task that reads one direction of a connection. Times are on trio's clock."""
 
     async def wait(self, until: float) -> None:
-        """Until that time, or until `ring`; infinite for ever."""
+        """Wait until this time, or until `ring`. An infinite time means no deadline."""
 
     def bring_forward(self, until: float) -> None:
-        """Let a task that waits until a later time wait only until this one."""
+        """If a task is waiting until a later time, move its deadline to this one."""
 
     def ring(self) -> None:
         """Wake the waiting task, if there is one."""
 
 
 class TrioAlarm:
-    """Works on any clock of trio's."""
+    """An alarm that works with any trio clock."""
 
     __slots__ = ("_scope",)
 
@@ -48,7 +48,7 @@ class TrioAlarm:
 
 
 class Route:
-    """The way from one host to another, of all connections there: how long bytes take, and whether they arrive."""
+    """The path from one host to another, shared by all their connections: its latency, and whether bytes arrive."""
 
     __slots__ = ("_healed", "_latency", "_pipes", "is_cut")
 
@@ -69,7 +69,7 @@ class Route:
         return NEVER if self.is_cut else trio.current_time() + self._latency()
 
     async def cross(self) -> None:
-        """Wait as long as bytes need that leave now."""
+        """Wait until bytes that are sent now would arrive."""
         while (due := self.arrival()) == NEVER:
             await self._healed.park()
         await trio.sleep_until(due)
@@ -140,7 +140,7 @@ class Pipe:
         return count
 
     def _arrival(self) -> float:
-        """Not before the bytes that were sent earlier."""
+        """The arrival time of the next bytes, which is never before that of earlier bytes."""
         return max(self._crossed(), self.chunks[-1][0]) if self.chunks else self._crossed()
 
     def _crossed(self) -> float:
@@ -187,14 +187,14 @@ class Pipe:
         self.wake_all()
 
     def hold(self) -> None:
-        """The route is cut, or this way clogged: what is not there yet will not be."""
+        """The route is cut, or this direction is clogged. Hold back the bytes that have not arrived yet."""
         now = trio.current_time()
         self.chunks = deque((due if due <= now else NEVER, chunk) for due, chunk in self.chunks)
         if self.ended_at is not None and self.ended_at > now:
             self.ended_at = NEVER
 
     def send_again(self) -> None:
-        """The route is healed, or this way unclogged."""
+        """The route is healed, or this direction is unclogged. Send the bytes that were held back."""
         due = 0.0
         for _ in range(len(self.chunks)):
             arrives, chunk = self.chunks.popleft()

@@ -14,7 +14,7 @@ _AT_ONCE: Final = 256
 
 
 class SendQueue:
-    """A queue of buffers and file ranges. `size` is what is left, in bytes."""
+    """A queue of buffers and file ranges. `size` is the number of bytes left."""
 
     __slots__ = ("_parts", "size")
 

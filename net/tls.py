@@ -1,11 +1,12 @@
 """TLS over any transport: the same `Transport` and `Network`, encrypted. For clients and for nodes.
 
-An `ssl.SSLObject` between two buffers does the cryptography; the transport below carries what it makes and feeds it
-what comes. Two rules of `Transport` decide how:
-- Whoever reads fewer bytes than asked for may wait for the socket. So a read goes on until the buffer is full or the
-  transport below has nothing more: nothing that has come may stay in the SSL object.
-- Bytes that `send_nowait` counts as taken are gone. A piece that was encrypted but does not fit into the socket is not
-  counted: its owner keeps it and offers it again, and then it is known and not encrypted twice.
+An `ssl.SSLObject` between two buffers does the cryptography. The transport below sends its output and supplies its
+input. Two rules of `Transport` shape the design:
+
+- A caller that gets fewer bytes than it asked for may then wait on the socket. So a read continues until the buffer is
+  full or the transport below is empty. No received bytes may stay behind in the SSL object.
+- Bytes that `send_nowait` counts as taken are gone. If an encrypted piece does not fit into the socket, it is not
+  counted. The caller keeps it and offers it again. It is then recognised, and not encrypted twice.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class SaidNothing(ConnectionAbortedError):
 
 
 class TlsTransport:
-    """One connection whose bytes are encrypted, once there was a `handshake`; `TlsNetwork.connect` sees to that."""
+    """One connection, encrypted after its `handshake`. `TlsNetwork.connect` does the handshake."""
 
     __slots__ = ("_incoming", "_outgoing", "_promised", "_read", "_ssl", "_unsent", "below", "local", "peer")
 
@@ -47,7 +48,7 @@ class TlsTransport:
         self._outgoing: Final = ssl.MemoryBIO()
         self._ssl: Final = context.wrap_bio(self._incoming, self._outgoing, server_side, server_name)
         self._unsent = memoryview(b"")  # encrypted, and not yet taken by the transport below
-        self._promised = 0  # so many bytes are in it that `send_nowait` has not counted
+        self._promised = 0  # bytes in `_unsent` that `send_nowait` has not counted yet
         self._read: Final = memoryview(bytearray(_READ_BYTES))
 
     async def handshake(self) -> None:
@@ -78,7 +79,7 @@ class TlsTransport:
 
     @property
     def subject(self) -> Subject | None:
-        """The name in the other side's certificate, if it has shown one that is trusted."""
+        """The subject of the peer's certificate, if the peer presented a trusted one."""
         certificate = self._ssl.getpeercert()
         return cast("Subject", certificate["subject"]) if certificate else None
 
@@ -97,7 +98,7 @@ class TlsTransport:
                         break
                     raise
                 continue
-            except (ssl.SSLZeroReturnError, ssl.SSLEOFError):  # with a goodbye, and without: frames tell if one is cut
+            except (ssl.SSLZeroReturnError, ssl.SSLEOFError):  # with or without close_notify; framing detects a cut
                 break
             except ssl.SSLError as error:
                 raise TlsError(_reason(error)) from None
@@ -170,7 +171,7 @@ class TlsTransport:
         self.below.close()
 
     def _say_goodbye(self) -> None:
-        with suppress(ValueError, OSError):  # it is a courtesy; nobody waits for the other end's
+        with suppress(ValueError, OSError):  # a courtesy: we do not wait for the peer's close_notify
             with suppress(ssl.SSLWantReadError):
                 self._ssl.unwrap()
             self._flush_nowait()
@@ -215,7 +216,7 @@ def _piece(part: Part, skip: int) -> bytes | memoryview:
 
 
 def _reason_for_client(error: ssl.SSLError) -> str:
-    """The reason why a client's handshake failed, for the log of the server."""
+    """Why a client's handshake failed, for the server's log."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"its certificate is not trusted: {error.verify_message}"
     reason = error.reason or str(error)
@@ -228,12 +229,12 @@ def _reason_for_client(error: ssl.SSLError) -> str:
 
 
 def _reason(error: ssl.SSLError) -> str:
-    """The reason of a failure, and what helps."""
+    """The reason for a failure, and how to fix it."""
     if isinstance(error, ssl.SSLCertVerificationError):
         why = error.verify_message
-        if error.verify_code in (62, 64):  # the name, or the address, is another
+        if error.verify_code in (62, 64):  # host name or IP address mismatch
             return f"its certificate is for somebody else: {why}; use a name that is in it, or ssl_check_hostname=False"
-        if error.verify_code in (9, 10):  # not valid yet, or not any more
+        if error.verify_code in (9, 10):  # not valid yet, or expired
             return f"its certificate is not trusted: {why}; the server needs a new one, unless a clock is wrong"
         return f"its certificate is not trusted: {why}; give the authority that signed it as ssl_cafile"
     reason = error.reason or str(error)

@@ -1,6 +1,6 @@
 """Connections over TCP: `recv_into` receives bytes, and `send_nowait` sends bytes and parts of files, without copies.
 
-The calls ending in `_nowait` never wait and are no checkpoints, so the caller decides when other tasks run. Every
+The calls ending in `_nowait` never wait and are not checkpoints, so the caller decides when other tasks run. Every
 failure of a connection is an `OSError`, and so is the use of a closed one. Nothing else is raised.
 
 A `Network` makes transports. `TcpNetwork` is the real one; `net.memory` and the simulation have others.
@@ -25,12 +25,12 @@ _MSG_MORE: Final[int] = getattr(socket, "MSG_MORE", 0)
 _HAS_SENDFILE: Final = hasattr(os, "sendfile")
 _PREAD_BYTES: Final = 256 * 1024
 _FILE_BYTES_AT_ONCE: Final = 256 * 1024
-"""A socket may take megabytes, which are milliseconds for everybody else whom this event loop serves."""
+"""A socket may accept megabytes at once, which would block the event loop for milliseconds."""
 _ACCEPTED_AT_ONCE: Final = 16
 _MAPPED: Final = "::ffff:"
-"""What an address of IPv4 begins with if it is written as one of IPv6."""
+"""The prefix of an IPv4-mapped IPv6 address."""
 BACKLOG: Final = 1024
-"""Connections that may wait to be accepted, unless told otherwise; the system may have a lower limit (`somaxconn`)."""
+"""The default number of connections that may wait to be accepted. The system's limit (`somaxconn`) may be lower."""
 _PATIENCE: Final = 0.25
 """Seconds until another address of the same host is tried as well."""
 
@@ -56,7 +56,7 @@ class Transport(Protocol):
 
     @property
     def peer(self) -> str:
-        """The other end as `host:port`, for people."""
+        """The other end as `host:port`, for display."""
         ...
 
     @property
@@ -71,12 +71,13 @@ class Transport(Protocol):
         ...
 
     async def recv_into(self, view: memoryview) -> int:
-        """Like `recv_into_nowait`, but waits if nothing is there. It is no checkpoint if something is."""
+        """Like `recv_into_nowait`, but waits for data. It is not a checkpoint if data is already available."""
         ...
 
     def send_nowait(self, parts: Sequence[Part]) -> int:
-        """Send what fits now, from the first part on, but only some of a large file. Returns the number of bytes taken,
-        or 0 if the socket's buffer is full.
+        """Send as much as fits now, starting with the first part.
+
+        A large file is sent only in part. Returns the number of bytes taken, or 0 if the socket's buffer is full.
         """
         ...
 
@@ -113,7 +114,7 @@ class Network(Protocol):
     async def connect(self, host: str, port: int) -> Transport:
         """Connect, trying each address that `host` resolves to now.
 
-        OSError when none answers; no timeout of its own.
+        Raises OSError if no address answers. Has no timeout of its own.
         """
         ...
 
@@ -222,8 +223,8 @@ class SocketTransport:
 class SocketListener:
     """A listening, non-blocking TCP socket.
 
-    It keeps some of the process's descriptors from being taken by connections: `accept` then fails as if there were
-    none left.
+    It reserves some of the process's file descriptors for other uses. When only those are left, `accept` fails as if
+    the process had run out.
     """
 
     __slots__ = ("_at_once", "_most", "_socket", "port")
@@ -236,8 +237,10 @@ class SocketListener:
         self.port: int = sock.getsockname()[1]
 
     async def accept(self) -> SocketTransport:
-        """The next connection. No checkpoint for several in a row: a thousand clients that come at once need not wait
-        for a thousand turns of the event loop, and those that are being served have theirs in between.
+        """Accept the next connection.
+
+        Several connections in a row are accepted without a checkpoint, so a burst of a thousand clients does not take a
+        thousand turns of the event loop. Existing clients still get their turns in between.
         """
         while True:
             if self._at_once >= _ACCEPTED_AT_ONCE:
@@ -275,10 +278,10 @@ class SocketListener:
 
 
 class TcpNetwork:
-    """The machine's own network. Names are resolved anew at every `connect`."""
+    """The machine's own network. Names are resolved again at every `connect`."""
 
     async def connect(self, host: str, port: int) -> Transport:
-        """If a name has several addresses, and one is silent, the next is tried beside it (RFC 8305)."""
+        """If a name has several addresses and one does not respond, the next is tried in parallel (RFC 8305)."""
         places, attempts = await _resolve(host, port), _Attempts()
         try:
             async with trio.open_nursery() as nursery:
@@ -342,9 +345,7 @@ class _Attempts:
 
 
 def address_text(address: Any) -> str:
-    """A socket's address as `host:port`. A client that uses IPv4 has its own address, also where a listener for both
-    versions shows one of IPv6.
-    """
+    """A socket's address as `host:port`. An IPv4 client gets its IPv4 address, even on a dual-stack listener."""
     return host_port_text(address[0].removeprefix(_MAPPED), address[1])
 
 
@@ -359,20 +360,21 @@ async def _connect(sock: socket.socket, address: Any) -> None:
 
 
 async def _resolve(host: str, port: int, *, passive: bool = False) -> list[tuple[int, int, int, Any]]:
-    """The addresses of a host, in the resolver's order; numeric hosts and "" cost no thread. OSError when there are
-    none.
+    """The addresses of a host, in the resolver's order. Raises OSError if there are none.
+
+    Numeric hosts and "" are resolved without a thread.
     """
     if passive and host == "":
         if socket.has_dualstack_ipv6():
             return [(socket.AF_INET6, socket.SOCK_STREAM, 0, ("::", port))]
         return [(socket.AF_INET, socket.SOCK_STREAM, 0, ("0.0.0.0", port))]
     flags = socket.AI_PASSIVE if passive else 0
-    name = host.encode() if host.isascii() else host  # as bytes, the codec for international names is not imported
+    name = host.encode() if host.isascii() else host  # passing bytes avoids importing the IDNA codec
     try:
         found = await trio.socket.getaddrinfo(name, port, type=socket.SOCK_STREAM, flags=flags)
     except socket.gaierror as error:
         raise OSError(errno.EHOSTUNREACH, f"cannot resolve {host!r}: {error.strerror}") from None
-    except RuntimeError as error:  # the system gives no thread for it now
+    except RuntimeError as error:  # the system cannot start a thread right now
         raise OSError(errno.EAGAIN, f"cannot resolve {host!r}: {error}") from None
     return [(family, kind, proto, address) for family, kind, proto, _, address in found]
 

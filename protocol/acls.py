@@ -20,7 +20,7 @@ CLUSTER_NAME: Final = "kafka-cluster"
 
 
 class _Number(IntEnum):
-    """Numbers of later releases become UNKNOWN, which has the number 0."""
+    """Unknown numbers from later releases become UNKNOWN, which is 0."""
 
     @classmethod
     def _missing_(cls, value: object) -> _Number | None:
@@ -71,7 +71,7 @@ class AclPermission(_Number):
 
 
 class AclPattern(_Number):
-    """How the name of a pattern stands for resources.
+    """How a pattern's name matches resources.
 
     In a filter, MATCH finds all patterns that a resource of the given name matches.
     """

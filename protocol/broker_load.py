@@ -24,7 +24,7 @@ _FIRST_TAG: Final = 10_000
 
 
 class HeartbeatAnswer(BrokerHeartbeatResponse):
-    """See the module. `load_from` is the place of the first partition that the next heartbeat should have."""
+    """See the module. `load_from` is the index of the first partition that the next heartbeat should have."""
 
     __slots__ = ("load_from",)
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
@@ -76,9 +76,9 @@ class Heartbeat(BrokerHeartbeatRequest):
             self.partitions = list(partitions)
 
     class LoadPart(Struct):
-        """A part of what a broker leads. `start` is the place of its first partition, `total` the number of all.
+        """One part of the load of a broker's partitions. `start` is the index of its first partition, out of `total`.
 
-        `capacity`: the bytes of the disks that hold the broker's log directories.
+        `capacity`: the size in bytes of the disks that hold the broker's log directories.
         """
 
         __slots__ = ("capacity", "start", "topics", "total")

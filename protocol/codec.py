@@ -1,8 +1,8 @@
 """Encoding and decoding of messages.
 
-For each message and version a function is compiled on first use and kept: see `decoder` and `encoder`. Decoding raises
-MalformedMessage, whatever the bytes are, and nothing else; it allocates in proportion to the bytes that are there, not
-to the lengths that they announce. Encoding raises LocalProtocolError for what does not fit.
+For each message and version, a function is compiled on first use and cached (see `decoder` and `encoder`). Whatever the
+input, decoding raises only MalformedMessage. It allocates in proportion to the actual bytes, not to the lengths that
+they declare. Encoding raises LocalProtocolError for values that do not fit.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _encoders: dict[tuple[type[Message], int], Compiled] = {}
 def decode(cls: type[M], version: int, data: Buffer, offset: int = 0) -> tuple[M, int]:
     """Read a message of `cls` that starts at byte `offset` of `data`: the message and the offset after it.
 
-    `records` fields are slices of `data`, uncopied, writable if it is. Bytes after the message are nobody's error.
+    `records` fields are views of `data`, and are writable if `data` is. Bytes after the message are not an error.
     Raises MalformedMessage, and LocalProtocolError if there is no such version.
     """
     try:
@@ -58,7 +58,7 @@ def encode_parts(message: Message, version: int) -> list[Part]:
 
 
 def encode_into(message: Message, version: int, out: bytearray, parts: list[Part]) -> None:
-    """Append `message` to `out` and then `out`, with the parts that follow it, to `parts`."""
+    """Append `message` to `out`. Then append `out`, and any parts that follow it, to `parts`."""
     key = type(message), version
     try:
         encoder = _encoders[key]

@@ -1,12 +1,12 @@
 """The four compression codecs of record batches, each in the framing that Java clients read and write.
 
-What is kept true:
+These rules hold:
 
-* `compress` writes what every client can read: gzip, snappy in xerial's framing, lz4 frames whose blocks are
+* `compress` writes formats that every client can read: gzip, snappy in xerial's framing, lz4 frames whose blocks are
   independent (Java refuses linked ones), zstd frames.
-* `decompress` reads what any client may have written: besides the above, raw snappy and linked lz4 blocks.
-* `decompress` never returns more than `limit` bytes, and holds little more than that on the way: bytes that claim or
-  expand to gigabytes raise `DecompressionLimitExceeded`. Whatever else is wrong with them raises `CorruptRecords`.
+* `decompress` reads every format that a client may write: those above, plus raw snappy and linked lz4 blocks.
+* `decompress` never returns more than `limit` bytes, and holds little more than that while it works. Data that claims
+  or expands to more raises `DecompressionLimitExceeded`. Any other defect raises `CorruptRecords`.
 
 cramjam is imported on first use: a node whose topics are not compressed never loads it.
 """
@@ -21,7 +21,7 @@ from barnabas.protocol.types import Buffer
 
 
 class CorruptRecords(RemoteProtocolError):
-    """Record batches whose bytes are not what they must be."""
+    """Record batches with invalid bytes."""
 
 
 class DecompressionLimitExceeded(CorruptRecords):
@@ -29,7 +29,7 @@ class DecompressionLimitExceeded(CorruptRecords):
 
 
 class UnsupportedCompression(CorruptRecords):
-    """Attributes that name a codec nobody has defined (5 to 7)."""
+    """Attributes that name an undefined codec (5 to 7)."""
 
 
 class Compression(IntEnum):
@@ -58,7 +58,7 @@ _XERIAL_HEADER = _XERIAL_MAGIC + struct.pack(">ii", 1, 1)
 _XERIAL_BLOCK_BYTES = 32 * 1024
 _XERIAL_LENGTH = struct.Struct(">I")
 _SNAPPY_MAX_RATIO = 22
-"""A copy of 64 bytes takes three: snappy expands no further."""
+"""The most that snappy can expand: a copy of 64 bytes is encoded in three."""
 
 _FIRST_OUTPUT_BYTES = 64 * 1024
 _LZ4_FAST_LEVEL = 1
@@ -71,8 +71,8 @@ _GZIP_DEFAULT_LEVEL = -1
 def compress(codec: Compression, data: Buffer, level: int | None = None) -> bytes | memoryview:
     """`data` compressed, as one frame of `codec`.
 
-    `level` is what `compression.<codec>.level` may be set to; None is its default. Kafka's default for lz4, 9, means
-    the fast compressor there, and so it does here; any other level is that of the slow one.
+    `level` takes the values of `compression.<codec>.level`, or None for the default. As in Kafka, lz4's default level
+    of 9 selects the fast compressor, and any other level selects the slow one.
     """
     if codec is Compression.NONE:
         return memoryview(data)
@@ -92,7 +92,7 @@ def compress(codec: Compression, data: Buffer, level: int | None = None) -> byte
 
 
 def decompress(codec: Compression, data: Buffer, limit: int) -> memoryview:
-    """The plain bytes of `data`, at most `limit` of them, else DecompressionLimitExceeded."""
+    """Decompress `data`. Raises DecompressionLimitExceeded if the result is longer than `limit` bytes."""
     if codec is Compression.NONE:
         return memoryview(data)
     import cramjam
@@ -106,7 +106,7 @@ def decompress(codec: Compression, data: Buffer, limit: int) -> memoryview:
             decompress_into = cramjam.lz4.decompress_into
         case Compression.ZSTD:
             decompress_into = cramjam.zstd.decompress_into
-    # The sizes that frames declare are optional and may lie, so the output grows as far as the bytes bear it out.
+    # The sizes that frames declare are optional and may be false, so the output grows only as the data requires.
     size = min(limit, max(_FIRST_OUTPUT_BYTES, 4 * len(data)))
     while True:
         output = bytearray(size)

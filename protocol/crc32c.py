@@ -1,8 +1,7 @@
 """CRC-32C, the checksum of record batches.
 
-It comes from the extension module of the `crc32c` package, which is loaded by itself: the package around it looks up
-its own version and makes a command line's parser when it is imported, a twentieth of the time that a broker needs to
-start.
+This loads the extension module of the `crc32c` package directly. Importing the package itself would look up its version
+and build a command-line parser, which takes a twentieth of a broker's start-up time.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ def _load() -> Callable[[Buffer], int]:
     package = PathFinder.find_spec("crc32c")
     places = None if package is None else package.submodule_search_locations
     spec = None if places is None else PathFinder.find_spec("_crc32c", list(places))
-    if spec is None or spec.loader is None:  # packed or arranged in a way of its own
+    if spec is None or spec.loader is None:  # the package has an unusual layout
         from crc32c import crc32c
 
         return crc32c

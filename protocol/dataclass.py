@@ -1,7 +1,7 @@
-"""`dataclass`, as that of the standard library, for classes that many processes import when they start.
+"""A `dataclass` like the standard library's, for classes that many processes import at start-up.
 
-The standard one compiles six methods of each class during the import. That was a third of a node's start, and most of
-these methods are never called. Here each is compiled when it is first asked for. Besides, frozen objects are created in
+The standard decorator compiles six methods per class at import time. That would take a third of a node's start-up, and
+most of these methods are never called. Here each method is compiled on first use. Frozen objects are also created in
 half the time, because their slots are filled without `object.__setattr__`.
 """
 
@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 Write = Callable[[Any], Callable[..., Any]]
 """Returns a method for the class that it gets."""
 _FILLED: Final = 20
-"""So many objects of a class are made before its `__init__` is compiled."""
+"""The number of objects of a class that are created before its `__init__` is compiled."""
 _FIELD: Final = vars(dataclasses)["_FIELD"]
 _ORDER: Final = {"__lt__": "<", "__le__": "<=", "__gt__": ">", "__ge__": ">="}
 
@@ -57,12 +57,12 @@ def _dataclass(
 
 @cache
 def _standard(frozen: bool) -> Any:
-    """A standard dataclass: what it has beside fields and methods, the standard functions look for in ours."""
+    """An empty standard dataclass. The standard functions expect our classes to have its other attributes too."""
     return dataclasses.dataclass(frozen=frozen)(type("Standard", (), {}))
 
 
 def _fields_of(cls: Any, kw_only: bool) -> dict[str, Field[Any]]:
-    """Those of its bases and its own, as the standard decorator finds them, which takes several times as long."""
+    """The inherited and own fields of the class. The standard decorator finds the same, but several times slower."""
     fields: dict[str, Field[Any]] = {}
     for base in cls.__mro__[-1:0:-1]:
         fields |= getattr(base, "__dataclass_fields__", {})
@@ -81,7 +81,7 @@ def _fields_of(cls: Any, kw_only: bool) -> dict[str, Field[Any]]:
 
 
 def _with_slots(cls: Any, fields: dict[str, Field[Any]]) -> Any:
-    """The class anew: slots cannot be added."""
+    """Rebuild the class, because slots cannot be added to an existing one."""
     content = {name: value for name, value in vars(cls).items() if name not in fields}
     content.pop("__dict__", None)
     content.pop("__weakref__", None)
@@ -101,7 +101,7 @@ else:
 
 
 class _Method:
-    """Stands in a class for a method that nobody has asked for yet."""
+    """A placeholder for a method that has not been used yet."""
 
     def __init__(self, owner: type, name: str, write: Write) -> None:
         self._owner, self._name, self._write = owner, name, write
@@ -110,7 +110,7 @@ class _Method:
         return self.compile().__get__(instance, owner)
 
     def compile(self) -> Callable[..., Any]:
-        """The method, which has its place in the class from now on."""
+        """Compile the method, and install it in the class."""
         method = self._write(self._owner)
         method.__name__ = self._name
         method.__qualname__ = f"{self._owner.__qualname__}.{self._name}"
@@ -119,19 +119,20 @@ class _Method:
 
 
 class _Init(_Method):
-    """`__init__` of a class that may never have many objects, like the settings of a node. The first ones are filled
-    field by field: to compile the method would take as long as a hundred of them.
+    """`__init__` for a class that may never have many objects, such as a node's settings.
+
+    The first objects are filled field by field, because compiling the method takes as long as filling a hundred.
     """
 
     def __init__(self, owner: type, name: str, write: Write) -> None:
         super().__init__(owner, name, write)
         self._left = _FILLED
         self._fields: list[tuple[str, Callable[[Any, Any], None], Any, Any]] = []
-        """Each has its name, what writes it, and what its default is or makes."""
+        """For each field: its name, its setter, its default and its default factory."""
         self._in_order: list[str] = []
 
     def __get__(self, instance: object, owner: type | None = None) -> Any:
-        if instance is None or self._left == 0 or isinstance(instance, type):  # as inspect.signature asks
+        if instance is None or self._left == 0 or isinstance(instance, type):  # as for inspect.signature
             return super().__get__(instance, owner)
         if self._left == _FILLED:
             fields = [field for field in dataclasses.fields(self._owner) if field.init]
@@ -162,7 +163,7 @@ class _Init(_Method):
                     if hasattr(self._owner, "__post_init__"):
                         instance.__post_init__()
                     return
-        self.compile()(instance, *args, **kwargs)  # which says what is wrong
+        self.compile()(instance, *args, **kwargs)  # raises an error that says what is wrong
 
 
 class _Factory:
@@ -230,7 +231,7 @@ def _values(owner: str, fields: Sequence[Field[Any]]) -> str:
 def _compile(
     cls: type, name: str, parameters: Sequence[str], body: Sequence[str], names: dict[str, Any] | None = None
 ) -> Callable[..., Any]:
-    """A method in the module of `cls`, with `names` around it."""
+    """Compile a method in the module of `cls`, with `names` in its enclosing scope."""
     names = names or {}
     lines = [f"def create({', '.join(names)}):", f" def {name}({', '.join(parameters)}):"]
     lines += [f"  {line}" for line in body]

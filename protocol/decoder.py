@@ -1,8 +1,8 @@
 """Compiles the decoder of a message at a version.
 
 The function that it writes is `run(buf, p, end) -> (message, next offset)`, where `buf` is a memoryview of bytes. It
-raises struct.error, IndexError or ValueError on malformed input, which `codec` turns into MalformedMessage. Slices of a
-memoryview never fail, hence the explicit comparisons with `end`; everything else fails by itself.
+raises struct.error, IndexError or ValueError on malformed input, which `codec` turns into MalformedMessage. Slicing a
+memoryview never fails, so slices are checked against `end` explicitly. All other reads fail by themselves.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ class _Decoder:
         return source
 
     def flush(self) -> None:
-        """Read the waiting run."""
+        """Read the pending run."""
         if not self.run.formats:
             return
         name, size, targets, places = self.run.take()
@@ -112,7 +112,7 @@ class _Decoder:
                 self.default(f"{var}.{inner.name}", inner)
 
     def new_struct(self, target: str, name: str) -> str:
-        """Put an empty struct into `target`; the variable that holds it."""
+        """Put an empty struct into `target`. Returns the variable that holds it."""
         var = self.source.fresh("s")
         self.source.add(f"{target} = {var} = new({self.source.constant('C', struct_class(self.message, name))})")
         return var
@@ -135,7 +135,7 @@ class _Decoder:
         self.struct_body(var, layout(struct_class(self.message, name).FIELDS, self.version, self.flexible))
 
     def nullable_struct(self, target: str, field: Field) -> None:
-        """A byte before the struct tells null: negative, or in a tagged field a varint of 0."""
+        """A byte before the struct marks null: a negative value, or a varint of 0 in a tagged field."""
         flag = self.source.fresh("f")
         if field.tag >= 0:
             self.flush()
@@ -152,7 +152,7 @@ class _Decoder:
             self.flush()
 
     def length(self, field: Field, code: str) -> str:
-        """Read a length; the variable that holds it, one above the length for compact fields."""
+        """Read a length. Returns the variable that holds it. For compact fields, its value is the length plus one."""
         var = self.source.fresh("n")
         if field.compact:
             self.run.add("B", var)
@@ -174,7 +174,7 @@ class _Decoder:
                 self.source.add(f"raise Invalid(f'length {{{length} - {bound + 1}}} of a field that is never null')")
 
     def sized(self, target: str, field: Field) -> None:
-        """A string, bytes or records: a length and so many bytes."""
+        """A string, bytes or records: a length and that many bytes."""
         source = self.source
         length = self.length(field, "h" if field.type == "string" else "i")
         self.null(target, field, length)

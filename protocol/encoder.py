@@ -47,7 +47,7 @@ class _Encoder:
         )
         self.run = Run(self.source, "pack")
         self.out = "out"
-        """The variable that holds the bytearray being written: another one inside a tagged field."""
+        """The variable that holds the bytearray being written. A tagged field uses a separate one."""
 
     def write(self) -> Source:
         self.struct_body("m", layout(self.message.FIELDS, self.version, self.flexible))
@@ -57,7 +57,7 @@ class _Encoder:
         return self.source
 
     def flush(self) -> None:
-        """Write the waiting run."""
+        """Write the pending run."""
         if self.run.formats:
             name, _, values, places = self.run.take()
             self.source.add(f"{self.out} += {name}({', '.join(values)})", places)
@@ -112,7 +112,7 @@ class _Encoder:
         self.struct_body(var, layout(struct_class(self.message, type_name).FIELDS, self.version, self.flexible))
 
     def nullable_struct(self, name: str, field: Field) -> None:
-        """A byte before the struct: 1, or for null 255, in a tagged field 0."""
+        """Write the byte before the struct: 1 if it is present. Null is 255, or 0 in a tagged field."""
         self.flush()
         null = 0 if field.tag >= 0 else 255
         with self.source.block(f"if {name} is None:"):
@@ -135,7 +135,7 @@ class _Encoder:
             self.source.add(f"{self.out} += uvarint({length} + 1)")
 
     def sized(self, name: str, field: Field) -> None:
-        """A string, bytes or records: a length and so many bytes."""
+        """A string, bytes or records: a length and that many bytes."""
         source = self.source
         value, length = source.fresh("b"), source.fresh("n")
         text = field.type == "string"
@@ -187,7 +187,7 @@ class _Encoder:
             self.flush()
 
     def tags(self, var: str, tagged: list[Field]) -> None:
-        """The section of tagged fields at a flexible struct's end: those that differ from their defaults."""
+        """Write the tagged fields at the end of a flexible struct. Fields with their default value are left out."""
         if not tagged:
             self.run.add("x", "")
             return

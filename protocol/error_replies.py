@@ -1,12 +1,13 @@
 """Builds each API's response to a request that was refused, as a whole or in part.
 
 Some responses have one error code. Others have one for each thing that was asked for, and the same error is given for
-all of them. Where such a code stands is written here as a path of levels, for example for DescribeProducers:
+all of them. A path of levels says where these codes go, for example for DescribeProducers:
 
     topics>topics name / partition_indexes>partitions partition_index=
 
-For each of the request's `topics` the response has one of its `topics` with the same name; in that, for each of the
-`partition_indexes`, one of its `partitions`, whose `partition_index` is the number itself; and that has the error.
+Each item of the request's `topics` gets an item in the response's `topics` with the same name. Inside it, each of the
+`partition_indexes` gets an item in `partitions`, with that number as its `partition_index`. This innermost item carries
+the error.
 """
 
 from __future__ import annotations
@@ -66,13 +67,15 @@ _PATHS: Final[Mapping[ApiKey, tuple[str, ...]]] = {
     ApiKey.DESCRIBE_TOPIC_PARTITIONS: ("topics>topics name",),
     ApiKey.ALTER_REPLICA_LOG_DIRS: ("dirs> / topics>results topic_name=name / partitions>partitions partition_index=",),
 }
-"""Of the responses that have no error for the whole, or not in all versions. Of several paths all count that the
-version has. A level without a field of the response has no place there.
+"""Paths for responses that lack a top-level error in some or all versions.
+
+If there are several paths, every path that exists in the version applies. A level that names no response field adds no
+level to the response.
 """
 _ONLY_PARTS: Final[Mapping[ApiKey, tuple[str, ...]]] = {
     ApiKey.OFFSET_DELETE: ("topics>topics name / partitions>partitions partition_index",),
 }
-"""Of responses that have an error for the whole, and others for parts."""
+"""Paths for responses that have both a top-level error and errors for their parts."""
 _CODES: Final = ("error_code", "partition_error_code")
 _MESSAGES: Final = ("error_message",)
 _UNKNOWN: Final = {
@@ -84,13 +87,13 @@ _UNKNOWN: Final = {
     "node_id": -1,
     "port": -1,
 }
-"""Other fields that a response with an error has for a partition or a coordinator."""
+"""The values of other fields in an error response for a partition or a coordinator."""
 _NOTHING: Final = ("protocol_name", "entries")
 """Fields that are null in a response with an error, if they can be."""
 
 
 class _Level(NamedTuple):
-    """For each item of the request's field there is one of the response's, in which some fields are `same`."""
+    """Each item in the request's field gets an item in the response's field. The `same` fields are copied."""
 
     asked: str
     answered: str
@@ -100,7 +103,7 @@ class _Level(NamedTuple):
 def error_reply(request: RequestMessage, version: int, code: ErrorCode, message: str | None = None) -> ResponseMessage:
     """The response at `version` to a request that was refused: the error for everything that was asked for.
 
-    Responses without a place for it say nothing of `message`.
+    `message` is dropped if the response has no field for it.
     """
     response = _new(request)
     _fail(response, version, code, message)
@@ -109,7 +112,7 @@ def error_reply(request: RequestMessage, version: int, code: ErrorCode, message:
 
 
 def part_reply(request: RequestMessage, version: int, code: ErrorCode) -> ResponseMessage:
-    """The same error for everything that this part of a request asks for, but none for the whole."""
+    """A response with this error for every item in this part of a request, but with no top-level error."""
     response = _new(request)
     paths = _PATHS.get(request.API_KEY, ()) + _ONLY_PARTS.get(request.API_KEY, ())
     _fail_parts(response, request, paths, version, code, code.text)
@@ -166,7 +169,7 @@ def _fail_each(
 
 
 def _fail(answer: Struct, version: int, code: ErrorCode, message: str | None) -> None:
-    """Give it the error, as far as it has a place for one."""
+    """Set the error code and message in `answer`, if it has fields for them."""
     fields = _fields(answer, version)
     values = {**dict.fromkeys(_CODES, code), **dict.fromkeys(_MESSAGES, message), **_UNKNOWN}
     for name in values.keys() & fields.keys():
@@ -177,7 +180,7 @@ def _fail(answer: Struct, version: int, code: ErrorCode, message: str | None) ->
 
 
 def _fields(struct: Struct, version: int) -> dict[str, str]:
-    """The types of those that the version has."""
+    """The types of the struct's fields in this version, by name."""
     return {name: kind for name, kind, (first, last), *_ in struct.FIELDS if first <= version <= last}
 
 

@@ -1,7 +1,8 @@
 """The errors of the wire and the exceptions that carry them.
 
-Three kinds, never mixed: `WireError` answers a request with an `ErrorCode`; `RemoteProtocolError` says that the peer
-broke the protocol; `LocalProtocolError` says that we did. Anything else that is raised is a broken invariant.
+There are three kinds, which are never mixed. `WireError` answers a request with an `ErrorCode`. `RemoteProtocolError`
+says that the peer broke the protocol. `LocalProtocolError` says that we did. Anything else that is raised is a broken
+invariant.
 """
 
 from __future__ import annotations
@@ -211,7 +212,7 @@ class RemoteProtocolError(Exception):
 
 
 class MalformedMessage(RemoteProtocolError):
-    """Bytes that are no such message. `offset` (bytes into the data given) and `path` (of the field) say where."""
+    """The bytes are not a valid message. `offset` (into the given data) and `path` (of the field) say where."""
 
     def __init__(self, reason: str, offset: int, path: str) -> None:
         super().__init__(reason, offset, path)

@@ -1,9 +1,8 @@
 """Frames: a length of four bytes, a header, a message.
 
-The functions that read get the frame without its length, those that write put the length in front. Which header goes
-with a message follows from its API and version: requests have header v1, or v2 in flexible versions; responses v0, or
-v1 in flexible versions, except that ApiVersions answers with v0 always, so that a client which knows no version of the
-server's can read it.
+The decoding functions take a frame without its length. The encoding functions prepend the length. A message's API and
+version determine its header. Requests use header v1, or v2 in flexible versions. Responses use v0, or v1 in flexible
+versions. ApiVersions responses always use v0, so that a client can read them without knowing the server's versions.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ MAX_FRAME_BYTES = 0x7FFFFFFF
 
 
 class RequestHeader:
-    """The header before a request. `api_key` is one that `API_VERSIONS` has; `api_version` can be any."""
+    """The header before a request. `api_key` is always in `API_VERSIONS`, but `api_version` can be anything."""
 
     __slots__ = ("api_key", "api_version", "client_id", "correlation_id")
 
@@ -53,10 +52,10 @@ class RequestHeader:
 
 
 def decode_request_header(frame: Buffer) -> tuple[RequestHeader, int]:
-    """The header of a request and the offset of its body. An API that nobody serves is malformed.
+    """The header of a request and the offset of its body. A request for an unknown API is malformed.
 
-    The version is not judged here, because ApiVersions is answered at any. Nor is the client id's UTF-8: Kafka takes
-    what comes.
+    The version is not checked here, because ApiVersions is answered at any version. The client id need not be valid
+    UTF-8, because Kafka accepts any bytes there.
     """
     try:
         key, version, correlation_id, length = _REQUEST.unpack_from(frame)
@@ -114,7 +113,7 @@ def encode_response(correlation_id: int, message: ResponseMessage, version: int)
 
 
 def _frame(message: RequestMessage | ResponseMessage, version: int, out: bytearray) -> list[Part]:
-    """The parts of a frame whose length and header are in `out`; the length is put right."""
+    """The parts of a frame whose length and header are in `out`. Fills in the length."""
     parts: list[Part] = []
     encode_into(message, version, out, parts)
     size = sum(map(len, parts)) - _INT32.size

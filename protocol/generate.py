@@ -38,7 +38,7 @@ PYTHON_TYPES = {
 }
 LINE_LENGTH = 120
 OTHERS = {"__init__.py", "first_codecs.py"}
-"""What is in `messages/`, and not written here."""
+"""The files in `messages/` that this generator does not write."""
 BASES = {"request": "RequestMessage", "response": "ResponseMessage"}
 HEAD = '''"""{title}. Written by barnabas.protocol.generate: do not edit."""
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from barnabas.protocol.api_keys import ApiKey
 
-# A release: API key and highest version; then what changed with each later one.
+# The first release lists each API key with its highest version. Later releases list only the changes.
 _CHANGES: Final = """
 2.1 0:7 1:10 2:4 3:7 4:1 5:0 6:4 7:1 8:6 9:5 10:2 11:3 12:2 13:2 14:2 15:2 16:2 17:1 18:2 19:3 20:3 21:1 22:1 23:2
     24:1 25:1 26:1 27:0 28:2 29:1 30:1 31:1 32:2 33:1 34:1 35:1 36:0 37:1 38:1 39:1 40:1 41:1 42:1

@@ -58,7 +58,7 @@ class LogDirsAnswer(DescribeLogDirsResponse):
 
 
 class LogDirsQuestion(DescribeLogDirsRequest):
-    """The request, for those who want to read the whole answer."""
+    """The request, for callers that want the response with these additions."""
 
     __slots__ = ()
     ANSWER: ClassVar[type[ResponseMessage] | None] = LogDirsAnswer

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from barnabas.protocol.api_keys import ApiKey
 
 MAX_VERSION = 0x7FFF
-"""The end of a version range that is open upwards."""
+"""The upper end of an open-ended version range."""
 
 FieldFacts = tuple[
     str,  # attribute
@@ -28,7 +28,7 @@ FieldFacts = tuple[
 
 
 class Struct:
-    """Fields in the order of the schema. Equal when of one class with equal fields; not hashable."""
+    """Fields in the order of the schema. Structs of the same class with equal fields are equal. Not hashable."""
 
     __slots__ = ()
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = ()

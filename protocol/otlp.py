@@ -45,7 +45,7 @@ class Point(NamedTuple):
 
 
 def read_points(data: Buffer) -> Iterator[Point]:
-    """All values in a `MetricsData`. Raises `MalformedMessage` if it is none."""
+    """All values in a `MetricsData`. Raises `MalformedMessage` if the data is invalid."""
     for resource in _parts(memoryview(data), 1):
         for scope in _parts(resource, 2):
             for metric in _parts(scope, 2):
@@ -129,7 +129,7 @@ def _fields(message: memoryview) -> Iterator[tuple[int, _Value]]:
 
 
 def _varint(message: memoryview, position: int) -> tuple[int, int]:
-    """An integer of 64 bits without a sign, and the position after it."""
+    """An unsigned 64-bit integer, and the position after it."""
     value = 0
     for place, byte in enumerate(message[position : position + _MOST_VARINT_BYTES]):
         value |= (byte & 0x7F) << 7 * place

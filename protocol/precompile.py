@@ -1,7 +1,7 @@
 """Writes `messages/first_codecs.py`: `python -m barnabas.protocol.precompile`.
 
-Python compiles that module when it is installed. So a process that starts need not compile what it has to say first,
-which would take a tenth of the time until a node has its first record.
+Python compiles that module when it is installed. A starting process then need not compile the codecs of its first
+messages. That would take a tenth of the time until a node has its first record.
 """
 
 from __future__ import annotations
@@ -70,8 +70,9 @@ FIRST_MESSAGES: Final[Sequence[tuple[type[Message], int]]] = (
     (vote.VoteResponse, 2),
     (voters_record.VotersRecord, 0),
 )
-"""What nodes and clients say to each other until a first record is acknowledged, at the versions that they agree on:
-those of our own client, and those of librdkafka.
+"""The messages that nodes and clients exchange until the first record is acknowledged.
+
+The versions are the ones that our own client and librdkafka negotiate.
 """
 HEAD: Final = '''"""The codecs that every start needs. Written by barnabas.protocol.precompile: do not edit."""
 

@@ -5,11 +5,12 @@ A batch on the wire and on disk is a header of 61 bytes and its records, compres
     base offset 8 | length 4 | leader epoch 4 | magic 1 | crc 4 | attributes 2 | last offset delta 4 | base timestamp 8
     | max timestamp 8 | producer id 8 | producer epoch 2 | base sequence 4 | records count 4 | records
 
-The length counts what follows it. The CRC-32C covers everything from the attributes on, so a leader may write the base
-offset and its epoch into a batch in place. A `RecordBatch` is a view: it copies nothing and outlives nothing.
+The length counts the bytes after it. The CRC-32C covers everything from the attributes on, so a leader may write the
+base offset and its epoch into a batch in place. A `RecordBatch` is a view: it copies nothing, and is valid only as long
+as its buffer.
 
-What is kept true: whatever the bytes, reading ends in a legal value or in `CorruptRecords`, and nothing is allocated on
-the word of a length or count that the bytes do not bear out.
+For any input, reading returns a valid value or raises `CorruptRecords`. No memory is allocated for a length or count
+that the actual bytes cannot back up.
 """
 
 from __future__ import annotations
@@ -82,7 +83,7 @@ DELETE_HORIZON_FLAG = 0x40
 KNOWN_FLAGS = 0x7F
 
 DEFAULT_MAX_DECOMPRESSED = 256 * 1024 * 1024
-"""Bytes beyond which one batch is taken for a bomb, unless the caller says otherwise."""
+"""The default limit on a batch's decompressed size. A larger batch is treated as a decompression bomb."""
 
 HEADER = struct.Struct(">qiibIhiqqqhii")
 _BASE_OFFSET = struct.Struct(">q")
@@ -119,7 +120,7 @@ class EndTxnMarker(NamedTuple):
 
 
 class Record:
-    """One record: key, value and headers are as long-lived as the batch's memory."""
+    """One record. Its key, value and headers are valid only as long as the batch's memory."""
 
     __slots__ = ("headers", "key", "offset", "timestamp", "value")
 
@@ -144,7 +145,7 @@ class Record:
 
 
 class RecordBatch:
-    """A view of one batch in somebody's memory: the header decoded, the records not."""
+    """A view of one batch in the caller's memory. The header is decoded, but the records are not."""
 
     __slots__ = (
         "attributes",
@@ -164,7 +165,7 @@ class RecordBatch:
     )
 
     view: memoryview
-    """The batch's bytes, all of them and no others."""
+    """Exactly the bytes of this batch."""
     size: int
     """Bytes of the whole batch, with the twelve that its length does not count."""
     base_offset: int
@@ -237,7 +238,7 @@ class RecordBatch:
 
     @property
     def log_append_time(self) -> bool:
-        """Whether `max_timestamp` is the broker's clock at the append, and counts for every record."""
+        """Whether `max_timestamp` is the broker's clock at the append, and applies to every record."""
         return bool(self.attributes & TIMESTAMP_TYPE_FLAG)
 
     @property
@@ -254,23 +255,23 @@ class RecordBatch:
 
     @property
     def delete_horizon_ms(self) -> int | None:
-        """From when on the cleaner may drop the batch's tombstones; it then stands where the base timestamp stood."""
+        """The time from which the cleaner may drop the batch's tombstones. It is stored as the base timestamp."""
         return self.base_timestamp if self.attributes & DELETE_HORIZON_FLAG else None
 
     def verify_crc(self) -> bool:
-        """Whether the CRC is that of the bytes."""
+        """Whether the CRC matches the bytes."""
         return checksum(self.view) == self.crc
 
     def assign(self, base_offset: int, leader_epoch: int) -> None:
-        """Give the batch its place in the log, here and in the (writable) memory under it."""
+        """Set the base offset and leader epoch, in this object and in its buffer, which must be writable."""
         patch(self.view, 0, base_offset, leader_epoch)
         self.base_offset = base_offset
         self.leader_epoch = leader_epoch
 
     def stamp(self, max_timestamp: int, *, log_append_time: bool) -> None:
-        """Set the timestamp type and the largest timestamp (ms), and with them the CRC, here and in the memory.
+        """Set the timestamp type and the largest timestamp (ms), and update the CRC, in this object and its buffer.
 
-        Attribute bits without a meaning are cleared on the way, as Kafka does.
+        Like Kafka, this also clears unused attribute bits.
         """
         self.attributes &= KNOWN_FLAGS & ~TIMESTAMP_TYPE_FLAG
         if log_append_time:
@@ -290,7 +291,7 @@ class RecordBatch:
         if self.records_count < 0:
             raise CorruptRecords(f"a batch of {self.records_count} records")
         if self.size == BATCH_OVERHEAD and not self.records_count:
-            return iter(())  # what compaction leaves of a batch to keep its producer's sequence
+            return iter(())  # compaction leaves an empty batch to keep its producer's sequence number
         return _records(self, self.payload(max_bytes))
 
     def __repr__(self) -> str:
@@ -307,7 +308,7 @@ def parse_batch(buffer: Buffer, position: int = 0) -> RecordBatch:
 
 
 def iter_batches(buffer: Buffer, position: int = 0) -> Iterator[RecordBatch]:
-    """The batches one after another, up to a last one that is cut (as the end of a fetch's answer may be)."""
+    """The batches in order. Stops before a truncated last batch, which a fetch response may have."""
     view = memoryview(buffer)
     end = len(view)
     while end - position >= LOG_OVERHEAD:
@@ -332,7 +333,7 @@ def checksum(batch: bytearray | memoryview) -> int:
 
 
 def control_type(key: Buffer | None) -> ControlType:
-    """The type in a control record's key; UNKNOWN for types of later versions, CorruptRecords where there is none."""
+    """The type in a control record's key; UNKNOWN for types of later versions, CorruptRecords if it has no type."""
     if key is None or len(key) < _CONTROL_KEY.size:
         raise CorruptRecords("a control record without a type in its key")
     version, number = _CONTROL_KEY.unpack_from(key)
@@ -374,7 +375,7 @@ def _records(batch: RecordBatch, data: memoryview) -> Iterator[Record]:
             end = position + length
             if end > size:
                 raise CorruptRecords(f"a record of {length} bytes with {size - position} left")
-            position += 1  # the attributes, of which none has a meaning yet
+            position += 1  # the attributes, which are unused so far
             byte = data[position]
             if byte < 0x80:
                 timestamp, position = base_timestamp + ((byte >> 1) ^ -(byte & 1)), position + 1
@@ -424,7 +425,7 @@ def _read_bytes(data: memoryview, position: int, end: int) -> tuple[memoryview |
 
 def _read_headers(data: memoryview, position: int, end: int, headers: list[tuple[str, bytes | None]]) -> int:
     count, position = _varint(data, position)
-    # Every header takes two bytes at least, so a count beyond that is refused before it costs anything.
+    # Every header takes at least two bytes, so a larger count is refused before it costs anything.
     if count < 0 or count * 2 > end - position:
         raise CorruptRecords(f"{count} headers in {end - position} bytes")
     for _ in range(count):
@@ -456,6 +457,6 @@ def _varint(data: memoryview, position: int, max_bytes: int = 5) -> tuple[int, i
 
 
 def looks_transactional(records: memoryview) -> bool:
-    """Whether a batch says that it belongs to a transaction. One that is too short to tell does not."""
+    """Whether a batch says that it belongs to a transaction. False if it is too short to tell."""
     low_byte = ATTRIBUTES_OFFSET + 1
     return len(records) > low_byte and bool(records[low_byte] & TRANSACTIONAL_FLAG)

@@ -1,7 +1,7 @@
 """Writing record batches of magic 2, plain, compressed and control ones.
 
-A `BatchBuilder` gathers records and builds the batch with its CRC in one pass; the caller keeps the sum of sizes in
-view through `size`. A control batch carries one record whose key is two int16: version 0 and the `ControlType`.
+A `BatchBuilder` gathers records and builds the batch with its CRC in one pass. `size` gives the size so far. A control
+batch carries one record whose key is two int16: version 0 and the `ControlType`.
 """
 
 from __future__ import annotations
@@ -123,10 +123,13 @@ class BatchBuilder:
         *,
         offset: int | None = None,
     ) -> None:
-        """Add a record of `timestamp` (ms); `offset` keeps a record's own offset where others fell out between."""
+        """Add a record with this `timestamp` (ms).
+
+        Pass `offset` to keep its offset when earlier records were removed.
+        """
         delta = self._last_delta + 1 if offset is None else offset - self.base_offset
         if delta <= self._last_delta:
-            raise LocalProtocolError(f"offset {offset} is not above the record's before it")
+            raise LocalProtocolError(f"offset {offset} is not above the previous record's offset")
         if not self._count:
             if self._delete_horizon_ms is None:
                 self._first_timestamp = timestamp
@@ -135,7 +138,7 @@ class BatchBuilder:
             self._max_timestamp = timestamp
         since_first = timestamp - self._first_timestamp
         if not -_INT64 <= since_first < _INT64:
-            since_first = (since_first + _INT64) % (2 * _INT64) - _INT64  # wraps, as it does again when read
+            since_first = (since_first + _INT64) % (2 * _INT64) - _INT64  # wraps, and wraps back when read
         record = bytearray(1)
         _write_varint(record, since_first)
         _write_varint(record, delta)
@@ -151,7 +154,7 @@ class BatchBuilder:
         self._count += 1
 
     def build(self, *, last_offset: int | None = None) -> bytearray:
-        """The finished batch; `last_offset` where the batch must cover offsets beyond its last record's."""
+        """The finished batch. Pass `last_offset` if the batch must cover offsets beyond its last record."""
         body = (
             self._body
             if self._compression == Compression.NONE
@@ -251,7 +254,7 @@ def build_control_batches(
     producer_id: int = NO_PRODUCER_ID,
     producer_epoch: int = NO_PRODUCER_EPOCH,
 ) -> bytearray:
-    """A control batch of several records, as the bootstrap checkpoint's and snapshots' are."""
+    """A control batch of several records, as in the bootstrap checkpoint and in snapshots."""
     builder = BatchBuilder(
         base_offset=base_offset,
         leader_epoch=leader_epoch,

@@ -34,7 +34,7 @@ class StructSchema:
 
 @dataclass(frozen=True, slots=True)
 class MessageSchema:
-    """A message. `structs` are all its nested structs, each after those that it holds."""
+    """A message. `structs` are all its nested structs, each listed after the structs that it contains."""
 
     name: str
     kind: str
@@ -53,7 +53,7 @@ class MessageSchema:
 
     @property
     def api_name(self) -> str:
-        """The name without "Request" and "Response": that of the API for these, the message's own for others."""
+        """The API's name for a request or response (without that suffix). Otherwise the message's own name."""
         return re.sub(r"(Request|Response)$", "", self.name) if self.api_key is not None else self.name
 
 
@@ -82,7 +82,7 @@ def intersect(left: Versions, right: Versions) -> Versions:
 
 
 def element_type(type_name: str) -> str:
-    """The type of an array's elements; of anything else, itself."""
+    """The element type of an array. Any other type is returned unchanged."""
     return type_name.removeprefix("[]")
 
 
@@ -127,7 +127,7 @@ class _Structs:
         self.found: dict[str, StructSchema] = {}
 
     def fields(self, raw_fields: list[Mapping[str, Any]]) -> tuple[FieldFacts, ...]:
-        """The facts of fields, once the structs that they hold (and those inside) are in `found`."""
+        """The facts of these fields. Also adds the structs that they contain, at any depth, to `found`."""
         for raw in raw_fields:
             name = element_type(raw["type"])
             if name not in SCALAR_TYPES and name not in self.found:

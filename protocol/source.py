@@ -1,9 +1,8 @@
 """Builds Python source code, for the compilers of decoders and encoders.
 
 Both write one function for a message at a version, without calls or branches for versions. Fixed-width values that
-follow one another make one *run*, read or written by a single `struct` call. Every line knows which field it is about,
-so that an error's line number, together with the function's local variables, gives path and offset at no cost while all
-goes well.
+follow one another make one *run*, read or written by a single `struct` call. Each line is mapped to its field. An
+error's line number and the function's local variables then give the path and offset, at no cost when nothing fails.
 """
 
 from __future__ import annotations
@@ -32,9 +31,9 @@ FIXED = {
 }
 """The struct format of each type of fixed width."""
 _METHODS = ("unpack_from", "pack")
-"""Those of `struct.Struct` that the functions call. Their names go on with the formats, see `Run.take`."""
+"""The `struct.Struct` methods that the functions call. `Run.take` appends the formats to these names."""
 SIZED = frozenset({"string", "bytes", "records"})
-"""The types that are a length and so many bytes."""
+"""The types that are a length and that many bytes."""
 
 
 class Field(NamedTuple):
@@ -57,7 +56,7 @@ class Field(NamedTuple):
 
 
 class Layout(NamedTuple):
-    """The fields of a struct at one version: in order, by tag, and those that the version has not."""
+    """The fields of a struct at one version: in order, by tag, and those that the version lacks."""
 
     plain: list[Field]
     tagged: list[Field]
@@ -89,7 +88,7 @@ def _has(versions: tuple[int, int] | None, version: int) -> bool:
 
 
 def is_flexible(message: type[Message], version: int) -> bool:
-    """Whether `message` is written in the flexible way at `version`. Raises LocalProtocolError for no valid version."""
+    """Whether `message` uses the flexible encoding at `version`. Raises LocalProtocolError for an invalid version."""
     first, last = message.VERSIONS
     if not first <= version <= last:
         raise LocalProtocolError(f"{message.NAME} has versions {first} to {last}, not {version}")
@@ -125,14 +124,14 @@ class Source:
         """Add a line about `places`, by default about the field that is being written."""
         self._lines.append("    " * self._depth + line)
         if not places:
-            # Most lines are about the same field as the one before: let them share what is kept for them.
+            # Most lines are about the same field as the previous line, so they share its entry.
             last = self.places[-1]
             places = last if last == (Place(0, self.path),) else (Place(0, self.path),)
         self.places.append(places)
 
     @contextmanager
     def block(self, head: str) -> Iterator[None]:
-        """Lines added inside stand below `head`."""
+        """Lines added in this block are indented under `head`."""
         self.add(head)
         self._depth += 1
         yield
@@ -147,7 +146,7 @@ class Source:
         self.path = outer
 
     def fresh(self, prefix: str) -> str:
-        """A local variable that nobody uses yet."""
+        """An unused name for a local variable."""
         self._count += 1
         return f"{prefix}{self._count}"
 
@@ -185,13 +184,13 @@ class Source:
 
 
 class Compiled(NamedTuple):
-    """A compiled function, and what says what each of its lines is about."""
+    """A compiled function, and a map from each of its lines to the field that it handles."""
 
     run: Callable[..., Any]
     find_places: Callable[[], Sequence[tuple[Place, ...]]]
 
     def where(self, error: BaseException, size: int | None = None) -> tuple[int, str]:
-        """Offset and path at which `error` came up, given the size of the data that was read."""
+        """Offset and path at which `error` occurred, given the size of the data that was read."""
         trace: TracebackType | None = error.__traceback__
         while trace is not None and trace.tb_frame.f_code is not self.run.__code__:
             trace = trace.tb_next

@@ -15,7 +15,7 @@ ZERO_UUID: bytes = bytes(16)
 METADATA_TOPIC_UUID: bytes = bytes(15) + b"\x01"
 """The topic id of `__cluster_metadata`."""
 _TO_URL = bytes.maketrans(b"+/", b"-_")
-_FROM_URL = bytes.maketrans(b"-_+/", b"+/!!")  # "+" and "/" themselves are not of the alphabet
+_FROM_URL = bytes.maketrans(b"-_+/", b"+/!!")  # "+" and "/" are not in the URL-safe alphabet
 _UUID_DIGITS = 22
 MAX_STRING_BYTES = 0x7FFF
 """The longest string the wire carries, in bytes of UTF-8."""
@@ -24,7 +24,7 @@ MAX_STRING_BYTES = 0x7FFF
 class FileSlice:
     """`size` bytes of an open file from `offset` on, to be sent without passing through the process's memory.
 
-    Whoever keeps the descriptor open may subclass this to tie the file's life to the slice's.
+    The descriptor's owner may subclass this to keep the file open as long as the slice exists.
     """
 
     __slots__ = ("fd", "offset", "size")

@@ -1,4 +1,4 @@
-"""The REST API of Confluent's registry: which request asks or changes what. `rest` has HTTP itself.
+"""The REST API of Confluent's registry: maps each request to a query or a change. `rest` handles HTTP.
 
 POST /subjects/orders-value/versions    {"schema": "..."}       {"id": 1, ...}
 GET  /schemas/ids/1                                             {"schema": "...", ...}
@@ -36,7 +36,7 @@ from barnabas.registry.workers import Workers
 T = TypeVar("T")
 Json = Any
 _CONFIG: Final = ("compatibility", "compatibilityGroup", "normalize")
-"""The settings that this registry follows. Others are refused, so that nobody relies on them."""
+"""The settings that this registry supports. Others are refused, so that nobody relies on them."""
 
 
 class Log(Protocol):
@@ -63,7 +63,7 @@ class Call:
     query: Mapping[str, Sequence[str]] = field(default_factory=dict)
     body: Json = None
     rights: Rights = EVERYTHING
-    """Those of the user who asks."""
+    """The rights of the requesting user."""
 
     def text(self, name: str, default: str = "") -> str:
         return self.query.get(name, [default])[0]
@@ -78,7 +78,7 @@ class Call:
         try:
             return int(text)
         except ValueError:
-            raise no_such_page() from None  # as Confluent's registry has it
+            raise no_such_page() from None  # as Confluent's registry does
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,7 +109,7 @@ class Api:
         }
 
     async def answer(self, call: Call) -> Json | Plain:
-        """What to answer. Raises RegistryError."""
+        """The response to a call. Raises RegistryError."""
         return await self._workers.finish(partial(self._answer, call))
 
     async def _answer(self, call: Call) -> Json | Plain:
@@ -134,7 +134,7 @@ class Api:
         raise no_such_page()
 
     def _text(self, call: Call, found: SchemaVersion) -> str:
-        """The schema, in the form that the client wants if its type has that."""
+        """The schema's text in the format that the client asked for, if its type supports that format."""
         return queries.text(self._log.state, self._library, found, call.text("format"))
 
     def _content(self, call: Call, found: SchemaVersion) -> dict[str, Json]:
@@ -144,8 +144,10 @@ class Api:
         return {**queries.shown(found), "schema": self._text(call, found)}
 
     async def _ask(self, question: Callable[[State], T]) -> T:
-        """Answer from the state. If that does not know the thing, or only in subjects that the user may not read, look
-        first whether another node has written it.
+        """Answer from the state.
+
+        If the item is missing, or exists only in subjects that the user may not read, catch up with the log first.
+        Another node may have written it.
         """
         try:
             return question(self._log.state)
@@ -195,7 +197,7 @@ class Api:
         match call.method, *rest:
             case "GET", *_ if not rest or rest == ["schema"]:
                 found = await self._ask(partial(queries.version, subject=subject, number=number, deleted=deleted))
-                call.rights.check(Operation.READ, found.subject)  # it may be in another context than the one asked for
+                call.rights.check(Operation.READ, found.subject)  # it may be in a different context than requested
                 return Plain(self._text(call, found)) if rest else self._shown(call, found)
             case "GET", "referencedby":
                 ask = partial(queries.referenced_by, subject=subject, number=number, deleted=deleted)
@@ -304,11 +306,11 @@ def read_json(body: bytes) -> Json:
     except RecursionError:
         raise RegistryError(400, "the body is nested too deeply") from None
     except ValueError as error:
-        raise RegistryError(400, f"the body is no JSON: {error}") from None
+        raise RegistryError(400, f"the body is not valid JSON: {error}") from None
 
 
 def _in_context(call: Call) -> Call:
-    """The same request without `/contexts/NAME` before its path, with names that say which context they are in."""
+    """The same request without the `/contexts/NAME` prefix, and with the context added to its names."""
     if len(call.path) < 3 or call.path[0] != "contexts":
         return call
     context = f".{call.path[1].strip(':').removeprefix('.')}"
@@ -359,7 +361,7 @@ def _object(body: Json) -> dict[str, Json]:
     try:
         as_text(body).encode()
     except UnicodeEncodeError:
-        raise RegistryError(422, "the body has half a character, which cannot be stored") from None
+        raise RegistryError(422, "the body has an unpaired surrogate, which cannot be stored") from None
     return body
 
 

@@ -1,7 +1,7 @@
-"""Whether a schema may follow the earlier ones of its subject.
+"""Checks whether a schema is compatible with the earlier versions of its subject.
 
-BACKWARD    consumers with the new schema can read what was written with the last one
-FORWARD     consumers with the last schema can read what is written with the new one
+BACKWARD    consumers with the new schema can read data written with the last one
+FORWARD     consumers with the last schema can read data written with the new one
 FULL        both
 ..._TRANSITIVE      the same with all earlier schemas
 NONE        anything may follow
@@ -29,7 +29,7 @@ LEVELS: Final = (
     "FULL_TRANSITIVE",
 )
 _MOST_SHOWN: Final = 10 * 1024
-"""Characters of an earlier schema in a message."""
+"""The most characters of an earlier schema that a message shows."""
 _OTHER_TYPE: Final = "Incompatible because of different schema type"
 
 
@@ -47,14 +47,15 @@ class Parsed(Protocol):
         ...
 
     def cannot_read(self: P, written: P, names: tuple[str, str]) -> list[str]:
-        """The reasons why this schema cannot read what was written with the other one. `names` says which of the two is
-        "new" and which is "old", for the messages.
+        """The reasons why this schema cannot read data written with the other one.
+
+        `names` says which of the two is "new" and which is "old", for the messages.
         """
         ...
 
 
 Earlier = tuple[int, Callable[[], Parsed]]
-"""An earlier version: its number, and what parses it when it is needed."""
+"""An earlier version: its number, and a function that parses it when it is needed."""
 
 
 def incompatibilities(level: str, new: Parsed, earlier: Sequence[Earlier]) -> list[str]:

@@ -1,5 +1,6 @@
-"""Decides on the deletion of versions and subjects. There are two steps: first a version can still be read by its id,
-and then it is gone for good.
+"""Decides on the deletion of versions and subjects.
+
+There are two steps. After a soft delete, a version can still be read by its id. A permanent delete then removes it.
 """
 
 from __future__ import annotations

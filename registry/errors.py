@@ -9,7 +9,7 @@ _OF_REQUESTS: Final = (422, 42201, 42202, 42203, 42204, 42208, 42209)
 
 
 class RegistryError(Exception):
-    """A request that was refused. `code` begins with the digits of `status`, which is HTTP's."""
+    """A request that was refused. `code` begins with the digits of `status`, the HTTP status."""
 
     def __init__(self, code: int, text: str, *, status: int | None = None) -> None:
         super().__init__(text)
@@ -19,7 +19,7 @@ class RegistryError(Exception):
 
     @property
     def is_of_request(self) -> bool:
-        """Whether the request itself is wrong, whatever the registry knows."""
+        """Whether the request itself is wrong, regardless of the registry's state."""
         return self.code in _OF_REQUESTS
 
 

@@ -1,4 +1,4 @@
-"""The id that a schema has in every registry: a hash of what it says, in the form of a UUID."""
+"""The id that a schema has in every registry: a hash of its content, in the form of a UUID."""
 
 from __future__ import annotations
 

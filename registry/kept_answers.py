@@ -1,4 +1,4 @@
-"""Keeps the latest answers to questions, as they were sent, until the registry learns something new.
+"""Caches recent responses to read requests, as they were sent, until the registry's state changes.
 
 Many consumers start at once, and all ask for the same few schemas.
 """
@@ -25,16 +25,16 @@ class KeptAnswers:
         self._answers: Final[dict[Hashable, Answer]] = {}
         self._bytes = 0
         self.changes = state.changes
-        """Those of the state from which the answers follow."""
+        """The state's `changes` count that the cached answers belong to."""
 
     def find(self, question: Hashable) -> Answer | None:
-        """The answer that still holds."""
+        """The cached answer, if it is still valid."""
         if self.changes != self._state.changes:
             self._forget()
         return self._answers.get(question)
 
     def keep(self, question: Hashable, answer: Answer, changes: int) -> None:
-        """`changes`: those of the state before the answer was looked for. It may be outdated by now."""
+        """`changes`: the state's count from before the answer was computed. The answer may be outdated by now."""
         size = len(answer.body) + _OVERHEAD
         if changes != self._state.changes or size > self._most_bytes:
             return

@@ -1,7 +1,7 @@
 """Reads `_schemas` into the registry's state: as records come, and up to the end when a decision needs that.
 
-Only committed records count. One that cannot be read is skipped, and the log says which and why. Its schema is
-lost, but its id is not given out again.
+Only committed records count. An unreadable record is skipped, and logged with the reason. Its schema is lost, but its
+id is not given out again.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ from barnabas.server.logging import get_logger
 log = get_logger(__name__)
 
 _PAUSE: Final = 0.5
-"""Seconds after which reading goes on when it has failed."""
+"""Seconds to wait before reading again after a failure."""
 
 
 class LogReader:
-    """See the module's text. Run `run`; the rest works once that has started."""
+    """See the module's text. Start `run` before using the other methods."""
 
     def __init__(self, cluster: Cluster, topic: str, state: State) -> None:
         self.state: Final = state
@@ -35,11 +35,11 @@ class LogReader:
         self.next = 0
         """The offset up to which the state has everything."""
         self.is_ready = False
-        """Whether everything was read that there was at the start."""
+        """Whether all records that existed at start-up have been read."""
         self.skipped = 0
-        """How often something could not be read."""
+        """The number of times that unreadable data was skipped."""
         self.expected: Final[set[int]] = set()
-        """Offsets of records that somebody waits for. Each goes when its record has been replayed."""
+        """Offsets of records that a writer is waiting for. Each is removed when its record is replayed."""
         self._cluster: Final = cluster
         self._one_at_a_time: Final = trio.Lock()
         self._catching_up = self._new_consumer()
@@ -75,7 +75,7 @@ class LogReader:
         consumer = self._catching_up
         end = (await consumer.offsets({self.place: "latest"}))[self.place]
         if end < self.next:
-            text = f"{self.place[0]} ends before what was read of it. If it was deleted, start the registry again"
+            text = f"{self.place[0]} ends before the offset already read. If it was deleted, start the registry again"
             raise store_failed(text)
         if end > self.next:
             await consumer.assign({self.place: self.next}, stop_at_end=True)
@@ -85,7 +85,7 @@ class LogReader:
         return self.next
 
     async def wait_for(self, offset: int) -> None:
-        """Wait until the state has what is at this offset."""
+        """Wait until the record at this offset has been replayed."""
         while self.next <= offset:
             await self._news.wait()
 
@@ -95,7 +95,7 @@ class LogReader:
     def _take(self, records: Iterable[ConsumerRecord[bytes | None, bytes | None]]) -> None:
         for record in records:
             if record.offset < self.next:
-                continue  # the other consumer was first
+                continue  # the other consumer read it first
             try:
                 found = decode(record.key, record.value)
             except UnreadableRecord as error:
@@ -107,7 +107,7 @@ class LogReader:
             self._advance(record.offset + 1)
 
     def _skip_damaged(self, error: UnreadableRecords) -> None:
-        """Go on one offset further. Damage covers a whole batch, so this may be needed several times."""
+        """Skip one offset. Damage covers a whole batch, so this may be needed several times."""
         self._skip(self.next, error)
         self._advance(self.next + 1)
 

@@ -1,15 +1,15 @@
-"""Writes decisions to `_schemas`, one at a time, on whichever node of the registry. No node is elected.
+"""Writes decisions to `_schemas`, one at a time, from any node of the registry. No leader is elected.
 
-    1. Begin a transaction. All nodes share one transactional id, so this ends what another one has begun and not
-       committed.
+    1. Begin a transaction. All nodes share one transactional id, so this aborts any other node's open transaction.
     2. Read the log to its end, and decide.
-    3. Write the records. They must begin exactly at that end: otherwise somebody wrote since, so abort and try again.
+    3. Write the records. They must start exactly at that end. If not, another writer was first: abort and try again.
     4. Commit, and answer once the records have been read back.
 
-So every decision knows all that were committed before it, and no id is given out twice. The third step also holds when
-an old leader of the partition, or another registry, tells or does something unexpected.
+So every decision sees all decisions committed before it, and no id is given out twice. Step 3 also protects against
+unexpected responses or writes from an old partition leader or from another registry.
 
-If a commit has no answer, it may have happened or not. The next transaction settles that, and then the log shows it.
+If a commit gets no response, its outcome is unknown. The next transaction settles it, and the log then shows the
+result.
 """
 
 from __future__ import annotations
@@ -49,35 +49,35 @@ _REFUSALS: Final = frozenset(
         ErrorCode.POLICY_VIOLATION,
     }
 )
-"""Errors of brokers that do not pass by themselves."""
+"""Broker errors that do not go away by themselves."""
 _TOO_LARGE: Final = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE)
 
 
 class _Overtaken(Exception):
-    """Somebody else wrote first, or nobody knows: try again with another producer."""
+    """Another node wrote first, or the outcome is unknown. Try again with a new producer."""
 
 
 @dataclass(slots=True, eq=False)
 class _Job:
-    """A decision to be written, and what became of it."""
+    """A decision to write, and its outcome."""
 
     decide: Callable[[State], Decision[Any]]
     done: trio.Event = field(default_factory=trio.Event)
     answer: Any = None
     error: RegistryError | None = None
     tried: int | None = None
-    """The offset of its first record, once the transaction is to be committed. From then on it may have happened."""
+    """The offset of its first record, set just before the commit. From then on the job may have taken effect."""
     abandoned: bool = False
-    """Whether nobody waits for it any more."""
+    """Whether the caller has stopped waiting for it."""
     trouble: str = ""
     """The reason why the last attempt failed."""
     results: Results = field(default_factory=Results)
     missing: LongWork | None = None
-    """Work without which it cannot be decided. The writer does not wait for that."""
+    """Long work that the decision needs first. The writer does not wait for it."""
 
 
 class LogWriter:
-    """See the module's text. Run `run`."""
+    """See the module's text. Start `run` as a task."""
 
     def __init__(
         self,
@@ -98,7 +98,7 @@ class LogWriter:
         self._transactional_id: Final = transactional_id
         self._timeout: Final = timeout
         self._usual_time = _FIRST_GUESS
-        """Seconds that a change takes, from the begin of its transaction to the answer."""
+        """Seconds that a change takes, from the start of its transaction to the answer."""
         self._send, self._jobs = trio.open_memory_channel[_Job](math.inf)
 
     async def write(self, decide: Callable[[State], Decision[T]]) -> T:
@@ -146,7 +146,7 @@ class LogWriter:
             await job.done.wait()
 
     async def run(self) -> None:
-        """Write what comes, until cancelled."""
+        """Write jobs as they arrive, until cancelled."""
         waiting: _Job | None = None
         while True:
             job = waiting or await self._jobs.receive()
@@ -165,7 +165,8 @@ class LogWriter:
                 if job.error is not None:
                     waiting = None
                     job.done.set()
-                # Most likely another node writes: let it finish. To take the id back at once would end its transaction.
+                # Another node is probably writing, so let it finish. Taking the id back now would abort its
+                # transaction.
                 await trio.sleep(self._usual_time * (1 + 2 * self._cluster.rng.random()))
 
     def _new_producer(self) -> Producer[bytes, bytes | None]:
@@ -179,7 +180,7 @@ class LogWriter:
         await producer.begin_transaction()
         end = await reader.catch_up()
         if job.tried is not None and job.tried not in reader.expected:
-            await producer.abort_transaction()  # the commit that had no answer has happened
+            await producer.abort_transaction()  # the unanswered commit did succeed
             return
         decision: Decision[Any] | RegistryError
         try:
@@ -187,12 +188,13 @@ class LogWriter:
                 decision = job.decide(reader.state)
         except RegistryError as error:
             decision = error
-        except LongWork as work:  # somebody has changed the subject since `write` decided
+        except LongWork as work:  # the subject has changed since `write` decided
             job.missing = work
             await producer.abort_transaction()
             return
         records = () if isinstance(decision, RegistryError) else decision.records
-        # A refusal depends on what was read, too. So something is written for it, which shows that this was all.
+        # A refusal also depends on the state that was read. Write a record for it too, to prove that the log had
+        # nothing newer.
         first, last = await self._append(records or [LastIds(dict(reader.state.last_ids))], producer)
         if first != end:
             await producer.abort_transaction()
@@ -228,7 +230,7 @@ class LogWriter:
 
 
 def _refusal(error: Exception) -> RegistryError | None:
-    """What to tell a client whose change the brokers will never take."""
+    """The error for a client whose change the brokers will never accept."""
     if not isinstance(error, BrokerError):
         return None
     if error.code in _TOO_LARGE:

@@ -1,4 +1,4 @@
-"""Lets only known users in: HTTP's basic authentication, with the users of a file, and their permissions in another."""
+"""HTTP basic authentication. One file lists the users, and another their permissions."""
 
 from __future__ import annotations
 
@@ -15,8 +15,10 @@ from barnabas.server.properties import read_properties
 
 
 def read_users(path: Path | str) -> dict[str, str]:
-    """The passwords in a file with lines such as `anna: secret`. A role behind a comma is left out, as in the files of
-    Confluent's registry. ValueError and OSError if it has none.
+    """Read the passwords from a file with lines such as `anna: secret`.
+
+    A role after a comma, as in the files of Confluent's registry, is ignored. Raises ValueError if the file is
+    malformed or has no users, and OSError if it cannot be read.
     """
     properties, malformed = read_properties(path)
     if malformed:
@@ -28,7 +30,10 @@ def read_users(path: Path | str) -> dict[str, str]:
 
 
 def read_permissions(path: Path | str, users: Container[str]) -> list[Rule]:
-    """The rules in a file with lines such as `anna: read,write orders-*`. ValueError and OSError if it has others."""
+    """Read the rules from a file with lines such as `anna: read,write orders-*`.
+
+    Raises ValueError for an invalid line, and OSError if the file cannot be read.
+    """
     properties, malformed = read_properties(path)
     if malformed:
         raise ValueError(f"line {malformed[0].line}: {malformed[0].reason}")
@@ -44,7 +49,7 @@ def read_permissions(path: Path | str, users: Container[str]) -> list[Rule]:
 
 
 def with_login(pages: Mapping[str, Handler], passwords: Mapping[str, str]) -> Handler:
-    """Gives each user the user's own pages, and others none."""
+    """Route each known user to that user's own handler. All other requests get 401."""
     refusal = json.dumps({"error_code": 401, "message": "Unauthorized"}).encode()
     challenge = (("WWW-Authenticate", 'Basic realm="schema registry"'),)
 

@@ -1,15 +1,15 @@
-"""A text that its object keeps compressed if it is long. A registry may have many schemas, and be asked for few."""
+"""A text attribute that is stored compressed if it is long. A registry may hold many schemas and serve only a few."""
 
 from __future__ import annotations
 
 from typing import Any, Final
 
 _LONG: Final = 1000
-"""Characters from which on that saves more than it costs."""
+"""The length in characters at which compression starts to pay off."""
 
 
 class LongText:
-    """An attribute of type str, also as the field of a dataclass without slots."""
+    """An attribute of type str. It also works as a field of a dataclass without slots."""
 
     def __set_name__(self, owner: type, name: str) -> None:
         self._name = name

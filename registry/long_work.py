@@ -1,8 +1,8 @@
-"""Lets others have their turn while a decision needs something that takes long.
+"""Keeps the event loop free while a decision needs a slow computation.
 
-A decision is made in one go, on the event loop, so that the state cannot change meanwhile. But to parse a schema of a
-megabyte takes seconds. So a decision that needs this is given up with LongWork. Its driver (`workers`) has that done
-in a thread, and then decides anew, with the result at hand and the state as it is by then:
+A decision is made in one go, on the event loop, so that the state cannot change meanwhile. But parsing a one-megabyte
+schema takes seconds, so a decision that needs it raises LongWork. Its driver (`workers`) does the work in a thread. It
+then decides again, with the result and the current state:
 
     with results.at_hand(): decide()        LongWork
     results.add(work)                       in a thread
@@ -24,11 +24,11 @@ from barnabas.registry.work import TakesLong, few_steps
 
 T = TypeVar("T")
 LONG: Final = 20_000
-"""Characters of schemas that take too long for the event loop: up to 50 ms."""
+"""Schemas of this many characters take up to 50 ms. Longer ones are too slow for the event loop."""
 
 
 class LongWork(Exception):
-    """The present decision needs the result of this work."""
+    """The current decision needs the result of this work."""
 
     def __init__(self, key: tuple[object, ...], do: Callable[[], Any]) -> None:
         super().__init__("this must be done in a thread first")
@@ -37,7 +37,7 @@ class LongWork(Exception):
 
 
 class Results:
-    """What was computed for one request."""
+    """The results computed for one request."""
 
     def __init__(self) -> None:
         self._found: Final[dict[tuple[object, ...], Callable[[], Any]]] = {}
@@ -79,7 +79,7 @@ _at_hand: Final[ContextVar[Results | None]] = ContextVar("results", default=None
 
 
 def result_of(key: tuple[object, ...], characters: int, do: Callable[[], T]) -> T:
-    """What `do` returns, now or from an earlier attempt. Raises LongWork.
+    """The result of `do`, computed now or from an earlier attempt. Raises LongWork.
 
     `key` stands for everything that the result depends on; `characters` is the length of the schemas.
     """

@@ -1,4 +1,4 @@
-"""Counts the registry's requests, and shows them and what it has read on `/metrics`."""
+"""Counts the registry's requests, and publishes these counts and the log reader's state on `/metrics`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from barnabas.server.http import Answer, Handler, HttpError, HttpRequest
 from barnabas.server.metrics import Histogram, Metrics
 
 _OTHER: Final = "other"
-"""The route of requests that have none."""
+"""The label for requests that match no route."""
 
 
 class RequestStatistics:
@@ -45,7 +45,7 @@ class RequestStatistics:
 
 
 def _route(request: HttpRequest) -> str:
-    """The same in all contexts."""
+    """The request's route, which is the same in all contexts."""
     parts = request.path.strip("/").split("/") if request.path.strip("/") else []
     try:
         return find_route(request.method, parts[2:] if len(parts) > 2 and parts[0] == "contexts" else parts)
@@ -54,7 +54,7 @@ def _route(request: HttpRequest) -> str:
 
 
 def add_registry_metrics(metrics: Metrics, reader: LogReader, requests: RequestStatistics) -> None:
-    """Put them on the page."""
+    """Add the registry's metrics to the metrics page."""
     state = reader.state
     metrics.counter("barnabas_registry_requests", "Requests answered", lambda: requests.answers, ["route", "status"])
     metrics.histogram(

@@ -1,4 +1,4 @@
-"""Who may do what with which subjects: the rules of a file. A core.
+"""Each user's permissions on subjects, from the rules in a file. A core.
 
 admin: all         *
 shop:  read,write  orders-*
@@ -23,7 +23,7 @@ _ALL: Final = "all"
 
 
 class Operation(Enum):
-    """Each of the others includes READ."""
+    """An operation on a subject. Every other operation implies READ."""
 
     READ = "read"
     WRITE = "write"
@@ -44,7 +44,7 @@ class Rule:
 
 @dataclass(frozen=True, slots=True)
 class Rights:
-    """What one user may do. Without `rules`, everything."""
+    """One user's permissions. Without `rules`, everything is allowed."""
 
     rules: Sequence[Rule] | None = None
 
@@ -56,12 +56,15 @@ class Rights:
         return any(operation in rule.operations and rule.covers(name) for rule in self.rules)
 
     def check(self, operation: Operation, subject: Subject | None) -> None:
-        """RegistryError if the user may not."""
+        """Raise RegistryError unless the user may do this."""
         if not self.allow(operation, subject):
             raise denied(operation.value, f"Subject: {subject}" if subject and str(subject) else "all subjects")
 
     def readable(self, versions: Sequence[SchemaVersion]) -> list[SchemaVersion]:
-        """Those of subjects that the user may read. RegistryError if there are only others."""
+        """The versions in subjects that the user may read.
+
+        RegistryError if there are versions, but none is readable.
+        """
         found = [each for each in versions if self.allow(Operation.READ, each.subject)]
         if versions and not found:
             raise denied(Operation.READ.value, "every subject with this schema")
@@ -72,12 +75,12 @@ EVERYTHING: Final = Rights()
 
 
 def rights_of(user: str, rules: Sequence[Rule]) -> Rights:
-    """The rights of a user, among the rules for all."""
+    """A user's rights, taken from the rules for all users."""
     return Rights([rule for rule in rules if rule.user in (user, EVERYBODY)])
 
 
 def read_rule(user: str, text: str) -> Rule:
-    """A rule as it stands behind the user's name. ValueError if it makes no sense."""
+    """Parse the rule that follows a user's name. Raises ValueError if it is invalid."""
     operations, _, pattern = " ".join(text.split()).partition(" ")
     if not pattern:
         raise ValueError("a rule is `user: operations subjects`, such as `shop: read,write orders-*`")
@@ -95,5 +98,5 @@ def _operations(text: str) -> frozenset[Operation]:
 
 
 def _pattern(text: str) -> Callable[[str], object]:
-    """Only `*` is special: it stands for any characters, also for none."""
+    """Only `*` is special: it matches zero or more characters."""
     return re.compile(translate(re.sub(r"[\[?]", r"[\g<0>]", text))).match

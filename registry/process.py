@@ -41,7 +41,7 @@ T = TypeVar("T")
 _CHARACTER_BYTES: Final = 6
 """The most bytes that JSON needs for a character."""
 _USUAL_BYTES: Final = 1024 * 1024
-"""As many a batch may have without a setting."""
+"""The usual batch size limit. The topic's `max.message.bytes` is never set below it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,10 +71,10 @@ async def run_registry(
     metrics: Metrics | None = None,
     task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED,
 ) -> None:
-    """Run until cancelled. Starts with the registry's URL once clients can use it.
+    """Run until cancelled. Reports the registry's URL to `task_status` once clients can use it.
 
-    `cluster` is open; `network` is that of the registry's own clients, which `tls` encrypts. `metrics` shows what
-    it does. NodeFailure if it cannot start.
+    `cluster` must be open. The registry's own clients connect through `network`, which `tls` encrypts. `metrics`
+    receives the registry's metrics. Raises NodeFailure if the registry cannot start.
     """
     library = Library(Limits(settings.max_characters, settings.max_references))
     workers = Workers(settings.threads)
@@ -130,12 +130,12 @@ async def ensure_topic(cluster: Cluster, settings: RegistrySettings) -> None:
     found = (await cluster.refresh([settings.topic])).topics.get(settings.topic)
     if found is not None and not found.error:
         return
-    from barnabas.client.admin import Admin  # a tenth of the start, and needed once
+    from barnabas.client.admin import Admin  # a tenth of start-up time, and needed only once
     from barnabas.client.admin_types import NewTopic
 
     admin = Admin(cluster)
     replicas = min(settings.replication_factor, len((await admin.describe_cluster()).brokers))
-    safety = str(max(1, replicas - 1))  # so that no broker acknowledges a schema that it has alone
+    safety = str(max(1, replicas - 1))  # so that a schema on only one broker is not acknowledged
     configs = {
         "cleanup.policy": "compact",
         "min.insync.replicas": safety,

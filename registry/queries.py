@@ -103,7 +103,7 @@ def lookup(
 
 
 def latest_with(state: State, subject: Subject, properties: Mapping[str, str], *, deleted: bool) -> SchemaVersion:
-    """The latest version whose metadata have these properties."""
+    """The latest version whose metadata has these properties."""
     found = state.versions(subject, deleted=deleted)
     if not found:
         raise subject_not_found(str(subject))
@@ -129,7 +129,7 @@ def with_id(state: State, id: int, subject: str | None) -> list[SchemaVersion]:
 
 
 def with_guid(state: State, wanted: str) -> list[SchemaVersion]:
-    """The versions whose schema has this id in every registry."""
+    """The versions whose schema has this guid."""
     found = state.with_guid(wanted)
     if not found:
         raise schema_not_found(wanted)
@@ -139,7 +139,7 @@ def with_guid(state: State, wanted: str) -> list[SchemaVersion]:
 def reasons_against(
     state: State, library: Library, subject: Subject, number: int | str, schema: Schema, *, normalize: bool
 ) -> list[str]:
-    """The reasons why a schema may not follow a version, `"latest"`, or those that its subject has ("all")."""
+    """The reasons why a schema is incompatible with a version, with `"latest"`, or with the subject's ("all")."""
     wanted = canonical(state, library, subject, schema, normalize=normalize)
     found = state.versions(subject)
     if number == "latest":
@@ -152,7 +152,7 @@ def reasons_against(
 
 
 def config(state: State, subject: Subject | None, *, in_effect: bool) -> Mapping[str, Json]:
-    """The settings of a subject: its own, or those that hold for it."""
+    """The settings of a subject: its own, or those in effect for it."""
     own = state.own_config(subject)
     if in_effect:
         return state.config(subject)
@@ -162,7 +162,7 @@ def config(state: State, subject: Subject | None, *, in_effect: bool) -> Mapping
 
 
 def mode(state: State, subject: Subject | None, *, in_effect: bool) -> str:
-    """Likewise for its mode."""
+    """The mode of a subject: its own, or the one in effect for it."""
     own = state.own_mode(subject)
     if own is None and not in_effect and subject is not None and subject.context != GLOBAL_CONTEXT:
         raise no_own_mode(str(subject))

@@ -5,8 +5,8 @@ Keys and values are JSON. The order of a key's fields matters, because compactio
     {"keytype":"SCHEMA","subject":"orders","version":1,"magic":1}
     {"subject":"orders","version":1,"id":1,"schema":"\\"string\\"","deleted":false}
 
-A schema without a value is gone for good. The other registries read NOOP records without looking at their value. So
-that is the place for something that only this registry needs: the last ids that were given out (`LastIds`).
+A schema record without a value is a permanent deletion. The other registries ignore the value of NOOP records. This
+registry uses that value to store the last ids that were given out (`LastIds`).
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from barnabas.registry.subjects import Subject
 AVRO: Final = "AVRO"
 _LAST_IDS: Final = "barnabas.last.ids"
 _PLACE: Final = ("subject", "offset", "ts")
-"""Fields beside the settings in a value: whose they are, and where Confluent's registry found an earlier record."""
+"""The fields of a value that are not settings: the subject, and where Confluent's registry found an earlier record."""
 
 
 class UnreadableRecord(Exception):
-    """A record of `_schemas` that makes no sense. It says why."""
+    """An invalid record in `_schemas`. The message says why."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,22 +46,22 @@ class Reference:
 
 @dataclasses.dataclass(frozen=True)  # without slots, as `LongText` needs it
 class Schema:
-    """What a client registers: a text, its type, and all that goes with it. Equal schemas share an id."""
+    """A schema as a client registers it: the text, its type, and related data. Equal schemas share an id."""
 
-    text: LongText = LongText()  # noqa: RUF009 - a descriptor, no default
+    text: LongText = LongText()  # noqa: RUF009 - a descriptor, not a default
     type: str = AVRO
     references: tuple[Reference, ...] = ()
     metadata: str = ""
     """The object that clients call metadata, as JSON; empty if there is none."""
     rule_set: str = ""
-    """Likewise."""
+    """The rule set, as JSON; empty if there is none."""
 
     def property(self, name: str) -> object:
         """One of the properties in its metadata."""
         return (json.loads(self.metadata).get("properties") or {}).get(name) if self.metadata else None
 
     def as_json(self) -> dict[str, object]:
-        """Its fields besides the text, as far as they say anything."""
+        """Its fields other than the text. Fields with default values are left out."""
         found: dict[str, object] = {}
         if self.type != AVRO:
             found["schemaType"] = self.type
@@ -90,7 +90,7 @@ class SchemaVersion:
 
 @dataclass(frozen=True, slots=True)
 class SchemaGone:
-    """A version that was deleted for good."""
+    """A version that was deleted permanently."""
 
     subject: Subject
     version: int
@@ -106,7 +106,7 @@ class SubjectDeleted:
 
 @dataclass(frozen=True, slots=True)
 class ConfigSet:
-    """The settings of a subject or context; None for those of all. Without settings they are deleted."""
+    """The settings of a subject or context, or the global settings (None). A record without settings deletes them."""
 
     subject: Subject | None
     config: Mapping[str, Any] | None
@@ -114,7 +114,7 @@ class ConfigSet:
 
 @dataclass(frozen=True, slots=True)
 class ModeSet:
-    """Likewise for the mode."""
+    """Like `ConfigSet`, for the mode."""
 
     subject: Subject | None
     mode: str | None
@@ -159,7 +159,7 @@ def encode(record: Record) -> tuple[bytes, bytes | None]:
 
 
 def decode(key: bytes | None, value: bytes | None) -> Record | None:
-    """The record, or None if it is of a kind that says nothing to this registry. Raises UnreadableRecord."""
+    """The record, or None if this registry ignores its kind. Raises UnreadableRecord."""
     try:
         return _decode(_object(key), None if value is None else _object(value))
     except (KeyError, TypeError, ValueError, RecursionError) as error:
@@ -192,7 +192,7 @@ def read_references(found: object) -> tuple[Reference, ...]:
     if found is None:
         return ()
     if not isinstance(found, list):
-        raise TypeError("references are no list")
+        raise TypeError("references must be a list")
     return tuple(Reference(_text(each["name"]), _text(each["subject"]), _number(each["version"])) for each in found)
 
 

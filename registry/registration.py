@@ -35,7 +35,7 @@ class Registration:
     id: int = -1
     normalize: bool = False
     force: bool = False
-    """Whether to leave out the check for compatibility."""
+    """Whether to skip the compatibility check."""
 
 
 def register(state: State, library: Library, subject: Subject, wanted: Registration) -> Decision[SchemaVersion]:
@@ -64,7 +64,7 @@ def register(state: State, library: Library, subject: Subject, wanted: Registrat
 
 
 def canonical(state: State, library: Library, subject: Subject, schema: Schema, *, normalize: bool) -> Schema:
-    """The schema in the form in which it is stored. RegistryError if it makes no sense."""
+    """The schema in the form in which it is stored. RegistryError if it is invalid."""
     if not schema.text.removeprefix("\ufeff").strip():
         raise invalid_schema("Empty schema")
     normalize = normalize or bool(state.config(subject).get("normalize"))
@@ -87,7 +87,7 @@ def find(
 def check(
     state: State, library: Library, subject: Subject, schema: Schema, versions: Sequence[SchemaVersion]
 ) -> list[str]:
-    """The reasons why the schema may not follow these versions, by the level that holds for the subject."""
+    """The reasons why the schema is incompatible with these versions, at the subject's compatibility level."""
     new = library.parse(state, subject, schema)
     config = state.config(subject)
     group = config.get("compatibilityGroup")

@@ -20,7 +20,7 @@ _TYPE: Final = "application/vnd.schemaregistry.v1+json"
 def handler(api: Api, most_bytes: int, rights: Rights = EVERYTHING, *, kept: KeptAnswers | None = None) -> Handler:
     """Answers the requests of a user with these rights. A larger body is refused.
 
-    `kept`: keeps answers for all users. Without it each is made anew.
+    `kept`: a response cache that all users share. Without it, every response is computed.
     """
 
     async def answer(request: HttpRequest) -> Answer:

@@ -14,7 +14,7 @@ from barnabas.registry.subjects import Subject
 
 READ, WRITE, DELETE, CONFIGURE = Operation
 SHOWN: Final = None
-"""Every user may ask. The answer has only what belongs to subjects that the user may read."""
+"""Every user may ask. The answer covers only the subjects that the user may read."""
 ANYBODY: Final = None
 """Every user may ask, and the answer says nothing about subjects."""
 
@@ -77,7 +77,7 @@ APICURIO: Final = (
     "POST /apis/registry/v3/groups/{group}/artifacts",
     "POST /apis/registry/v3/search/versions",
 )
-"""Those of Apicurio's serializers. They are answered by asking others of `ROUTES`, which need the permissions."""
+"""The routes of Apicurio's serializers. They call routes in `ROUTES`, which check the permissions."""
 
 
 def _split(route: str) -> tuple[str, list[str]]:
@@ -105,7 +105,7 @@ def _fits(part: str, given: str) -> bool:
 
 
 def check(rights: Rights, method: str, path: Sequence[str]) -> None:
-    """RegistryError if there is no such page, or the user may not do what the request asks."""
+    """RegistryError if there is no such page, or the user may not make this request."""
     route = find_route(method, path)
     operation = ROUTES.get(route)
     if operation is not None:

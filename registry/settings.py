@@ -10,7 +10,7 @@ from barnabas.protocol.dataclass import dataclass
 from barnabas.registry.compatibility import LEVELS
 
 STORE: Final = "kafkastore."
-"""The beginning of the names of settings with which the registry reaches Kafka: `kafkastore.security.protocol`."""
+"""The prefix of the settings for connecting to Kafka, as in `kafkastore.security.protocol`."""
 _DEFAULTS: Final[Mapping[str, str]] = {
     "listeners": "http://0.0.0.0:8081",
     f"{STORE}bootstrap.servers": "",
@@ -27,7 +27,7 @@ _DEFAULTS: Final[Mapping[str, str]] = {
     "barnabas.http.permissions.file": "",
 }
 _OF_ELECTIONS: Final = ("leader.eligibility", "master.eligibility", "host.name", "inter.instance.", f"{STORE}group.id")
-"""The other registries choose one node that writes. Here all do, so these settings have nothing to decide."""
+"""The other registries elect one node to write. Here every node writes, so these settings have no effect."""
 _SECURITY: Final = (f"{STORE}security.", f"{STORE}ssl.", f"{STORE}sasl.")
 _OF_NODES: Final = ("barnabas.log.", "http.listener", "ssl.")
 
@@ -40,20 +40,20 @@ class RegistrySettings:
     address: str = "0.0.0.0:8081"
     topic: str = "_schemas"
     replication_factor: int = 3
-    """Fewer if there are not so many brokers."""
+    """Reduced if the cluster has fewer brokers."""
     timeout: float = 30.0
     """How long a client waits for a change."""
     group: str = "schema-registry"
-    """All nodes of one registry have this in common. It is their transactional id."""
+    """The name that all nodes of one registry share. It is their transactional id."""
     level: str = "BACKWARD"
     """The compatibility level where none is set."""
     max_characters: int = 1_000_000
-    """The longest schema."""
+    """The length limit for a schema."""
     max_references: int = 1000
-    """How many others one schema may need."""
+    """The most schemas that one schema may reference."""
     max_connections: int = 1000
     users_file: str = ""
-    """Names and passwords of those who may use the registry. Empty: everybody may."""
+    """The file with the users' names and passwords. If empty, no login is required."""
     encrypts: bool = False
     """Whether clients connect with TLS."""
     permissions_file: str = ""
@@ -63,7 +63,7 @@ class RegistrySettings:
 
 
 def read_settings(given: Mapping[str, str]) -> RegistrySettings:
-    """Settings from the lines of a file. ValueError names every mistake, one in a line."""
+    """Settings from the lines of a file. ValueError names every mistake, one per line."""
     mistakes = [text for name in given if (text := _unknown(name))]
     found = {**_DEFAULTS, **given}
 
@@ -114,7 +114,7 @@ def security_of_store(given: Mapping[str, str]) -> dict[str, str]:
 
 
 def node_settings(given: Mapping[str, str]) -> dict[str, str]:
-    """The settings that are those of every node: of the process's own log and pages, and of its listener's TLS."""
+    """The settings that every kind of node has: for logging, HTTP pages, and the listener's TLS."""
     return {"http.listener": "none"} | {name: value for name, value in given.items() if name.startswith(_OF_NODES)}
 
 

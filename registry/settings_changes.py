@@ -1,4 +1,4 @@
-"""Decides on changes of settings and modes, for a subject, for a context, or for all."""
+"""Decides on changes of settings and modes, for a subject, for a context, or globally."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def delete_config(state: State, subject: Subject | None) -> Decision[Mapping[str
 
 
 def set_mode(state: State, subject: Subject | None, mode: object, *, force: bool) -> Decision[str]:
-    """The subject's new mode. Schemas with ids from elsewhere can only be imported where there are none."""
+    """The subject's new mode. Import mode is refused where schemas already exist, unless it is forced."""
     if not isinstance(mode, str) or mode.upper() not in MODES:
         raise invalid_mode()
     mode = mode.upper()
@@ -64,7 +64,7 @@ def delete_mode(state: State, subject: Subject | None) -> Decision[str]:
 
 
 def _covered(state: State, subject: Subject | None) -> list[Subject]:
-    """The subjects for which a mode of this one holds, if they have none of their own."""
+    """The subjects that inherit this one's mode, unless they have their own."""
     if subject is None:
         return [each for each in state.subjects if not each.scope]
     if subject.is_context:

@@ -1,4 +1,4 @@
-"""What the registry knows. Only `replay` changes it, so all nodes that have read the same records know the same."""
+"""The registry's state. Only `replay` changes it, so nodes that have read the same records have the same state."""
 
 from __future__ import annotations
 
@@ -46,11 +46,11 @@ class State:
         self._configs: Final[dict[Subject | None, Mapping[str, Any]]] = {}
         self._modes: Final[dict[Subject | None, str]] = {}
 
-    # -- what it knows -------------------------------------------------------------------------------------------
+    # -- queries -------------------------------------------------------------------------------------------------
 
     @property
     def subjects(self) -> Iterable[Subject]:
-        """All that have versions, deleted ones too."""
+        """All subjects that have versions, including deleted ones."""
         return self._versions
 
     def versions(self, subject: Subject, *, deleted: bool = False) -> list[SchemaVersion]:
@@ -67,7 +67,7 @@ class State:
         return list(self._by_id.get((context, id), {}).values())
 
     def with_guid(self, wanted: str) -> list[SchemaVersion]:
-        """The versions whose schema has this id in every registry. This looks at all schemas."""
+        """The versions whose schema has this guid. Scans all schemas."""
         groups = (list(versions.values()) for versions in self._by_id.values())
         return [each for versions in groups if guid(versions[0].schema) == wanted for each in versions]
 
@@ -86,18 +86,18 @@ class State:
         return self._configs.get(subject)
 
     def config(self, subject: Subject | None) -> Mapping[str, Any]:
-        """The settings that hold for a subject: its own, then those of its context, then those of all."""
+        """The settings in effect for a subject: its own, then its context's, then the global ones."""
         found = dict(self.default_config)
         for scope in reversed(_scopes(subject)):
             found |= self._configs.get(scope, {})
         return found
 
     def own_mode(self, subject: Subject | None) -> str | None:
-        """Likewise for the mode."""
+        """Like `own_config`, for the mode."""
         return self._modes.get(subject)
 
     def mode(self, subject: Subject | None) -> str:
-        """Likewise for the mode."""
+        """Like `config`, for the mode."""
         return next((self._modes[scope] for scope in _scopes(subject) if scope in self._modes), READWRITE)
 
     def next_id(self, context: str) -> int:
@@ -109,10 +109,10 @@ class State:
         """How many ids are in use, deleted ones too."""
         return len(self._by_id)
 
-    # -- what changes it -----------------------------------------------------------------------------------------
+    # -- changes -------------------------------------------------------------------------------------------------
 
     def replay(self, record: Record) -> None:
-        """Take over what a record says."""
+        """Apply a record."""
         self.changes += 1
         match record:
             case SchemaVersion():

@@ -2,7 +2,7 @@
 
 orders-value             the subject orders-value in the default context
 :.staging:orders-value   the same in the context .staging
-:.staging:               the context itself, for settings that hold in it
+:.staging:               the context itself, for settings that apply in it
 :*:                      every context, where subjects are listed
 """
 
@@ -12,13 +12,13 @@ from typing import Final, NamedTuple
 
 DEFAULT_CONTEXT: Final = "."
 GLOBAL_CONTEXT: Final = ".__GLOBAL"
-"""Its settings hold in every context that has none of its own."""
+"""Its settings apply in every context that has none of its own."""
 EVERY_CONTEXT: Final = ":*:"
 _RESERVED: Final = ("__GLOBAL", "__EMPTY")
 
 
 class Subject(NamedTuple):
-    """A name in a context. `str()` gives the text with which the topic and the answers name it."""
+    """A name in a context. `str()` gives the form used in the topic and in responses."""
 
     context: str
     name: str
@@ -50,6 +50,6 @@ class Subject(NamedTuple):
         return bool(self.name) and not has_controls and self.name not in _RESERVED and self.context != GLOBAL_CONTEXT
 
     def beside(self, text: str) -> Subject:
-        """The subject that a schema of this one means by a reference: in the same context, unless it names another."""
+        """Resolve a reference from a schema of this subject. It is in the same context, unless it names another."""
         other = Subject.read(text)
         return Subject(self.context, other.name) if other.context == DEFAULT_CONTEXT else other

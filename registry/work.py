@@ -3,7 +3,7 @@
     {"definitions": {"a": {"allOf": [{"$ref": "#/definitions/b"}, ...]}, "b": ...}}     many pairs to compare
     {"patternProperties": {"^(a+)+$": {}}}                                              an expression that never ends
 
-The limits count steps, not time, so every node decides alike. Work of more than a few steps belongs into a thread
+The limits count steps, not time, so every node decides alike. Work of more than a few steps belongs in a thread
 (`long_work`).
 """
 
@@ -20,7 +20,7 @@ MOST_STEPS: Final = 200_000
 _FEW_STEPS: Final = 2000
 _only_few: Final[ContextVar[bool]] = ContextVar("only_few", default=False)
 _STEPS_OF_EXPRESSION: Final = 64
-"""So many of an expression take as long as one of a comparison."""
+"""This many regular expression steps take as long as one comparison step."""
 _TOKENS: Final = re.compile(r"\\.|\[\^?\]?(?:\\.|[^]\\])*\]|\(\?(?:P?<\w+>|[^\w\s]+)|\{\d*,?\d*\}|.", re.DOTALL)
 
 
@@ -32,7 +32,7 @@ class TooMuchWork(ValueError):
 
 
 class TakesLong(Exception):
-    """A comparison may come to an end, but needs more than a few steps."""
+    """A comparison may still finish, but needs more than a few steps."""
 
 
 @contextmanager
@@ -54,7 +54,7 @@ class Work:
         self._left = _FEW_STEPS if self._ends_early else most
 
     def do(self, steps: int = 1) -> None:
-        """Raises TooMuchWork when these steps are too many."""
+        """Count these steps. Raises TooMuchWork if they exceed the limit."""
         self._left -= steps
         if self._left < 0:
             raise TakesLong if self._ends_early else TooMuchWork
@@ -66,10 +66,10 @@ class Work:
 
 
 def most_steps(expression: str, length: int) -> int:
-    """More than the steps that Python may need to search a text of this length.
+    """An upper bound on the steps that Python needs to search a text of this length.
 
-    Each choice of an expression can multiply them by the length. Choices inside a repeated group can multiply them with
-    each character.
+    Each choice in an expression can multiply the steps by the length. Choices inside a repeated group can multiply them
+    with each character.
     """
     choices, before, inside, is_nested = 0, list[int](), 0, False
     for token in _TOKENS.findall(expression):
@@ -77,7 +77,7 @@ def most_steps(expression: str, length: int) -> int:
             before.append(choices)
         elif token == ")" and before:
             inside = choices - before.pop()
-            continue  # what follows may repeat the group
+            continue  # a quantifier after it may repeat the group
         elif token in ("*", "+", "?", "|") or (token[0] == "{" and len(token) > 1):
             is_nested |= inside > 0 and token not in ("?", "|")
             choices += max([1, *map(int, re.findall(r"\d+", token))])

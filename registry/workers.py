@@ -22,7 +22,7 @@ class Workers:
         self._threads: Final = threads
 
     async def finish(self, answer: Callable[[], Awaitable[T]], results: Results | None = None) -> T:
-        """What the function returns. It is called again after each long work that it needs."""
+        """Return the function's result. The function is called again after each piece of long work that it needs."""
         results = results or Results()
         while True:
             try:

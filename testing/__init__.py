@@ -1,8 +1,9 @@
-"""Kafka for tests in Python: `embedded()` in the test's own process, `cluster()` in processes of its own, and
-`kafka()`, which also tells what was written and lets things fail.
+"""Kafka for Python tests: `embedded()` runs in the test's process, and `cluster()` in separate processes.
 
-Importing this package is cheap: what it needs is imported when a cluster is started. It sits on top of everything;
-nobody else imports it. The pytest plugin is `barnabas.testing.pytest_plugin`.
+`kafka()` also lets a test inspect records and inject failures.
+
+Importing this package is cheap, because its dependencies are imported only when a cluster starts. It is the top layer:
+no other package imports it. The pytest plugin is `barnabas.testing.pytest_plugin`.
 """
 
 from __future__ import annotations
@@ -54,15 +55,15 @@ def embedded(
     They run the same code as `barnabas broker` and `barnabas controller`, and listen on 127.0.0.1.
 
     Args:
-        directory: the directory for the data. By default a temporary one, which is removed at the end; nothing waits
-            until the disk has what is written there.
+        directory: the data directory. The default is a temporary one, which is removed at the end. Writes to it are not
+            synced to disk.
         port: the broker's port. 0 chooses a free one.
         overrides: settings of both nodes, under Kafka's names.
-        secure: encrypt all connections, and let clients in with a password only. The block then gets a `ClientAccess`,
+        secure: encrypt all connections, and require a password from clients. The block then gets a `ClientAccess`,
             which has the settings for each client: `Producer(access.bootstrap, **access.barnabas)`.
 
     Raises:
-        EmbeddedError: the nodes did not start. The text says why.
+        EmbeddedError: the nodes did not start. The message says why.
     """
     return _embedded(directory, port, overrides or {}, secure)
 
@@ -88,12 +89,12 @@ def kafka(
     overrides: dict[str, str] | None = None,
     directory: Path | str | None = None,
 ) -> AbstractContextManager[Kafka]:
-    """A cluster that a test can question and disturb: `with kafka(topics={"orders": 3}) as running`.
+    """A cluster that a test can inspect and disrupt: `with kafka(topics={"orders": 3}) as running`.
 
     Args:
         topics: topics to create, with their numbers of partitions.
         brokers: one broker runs in this process, and more run in processes of their own.
-        secure: encrypt all connections, and let clients in with a password only. `Kafka.access` has their settings.
+        secure: encrypt all connections, and require a password from clients. `Kafka.access` has their settings.
         overrides: settings of all nodes, under Kafka's names.
         directory: the directory for the data. By default a temporary one, which is removed at the end.
     """
@@ -107,7 +108,7 @@ def kafka(
 def schema_registry(
     bootstrap: str, *, port: int = 0, compatibility: str = "BACKWARD", **security: Unpack[SecuritySettings]
 ) -> AbstractContextManager[str]:
-    """A schema registry in a background thread of this process, beside any Kafka; yields its URL.
+    """A schema registry in a background thread of this process, for any Kafka cluster; yields its URL.
 
         with embedded() as bootstrap, schema_registry(bootstrap) as url: ...
 
@@ -145,7 +146,7 @@ def cluster(
         directory: the directory for all files. By default a temporary one, which is removed at the end.
         base_port: the first broker's port (see `barnabas dev`). By default a free range is chosen.
         overrides: settings of all nodes, under Kafka's names.
-        secure: encrypt all connections, and let clients in with a password only. `Cluster.access` has their settings.
+        secure: encrypt all connections, and require a password from clients. `Cluster.access` has their settings.
         ready_timeout: the seconds that all nodes have to become ready.
 
     Raises:
@@ -166,8 +167,7 @@ def cluster(
 
 @contextmanager
 def _no_collection() -> Iterator[None]:
-    """Pause the garbage collector while much is imported and built. There is little garbage, and the search would take
-    a tenth of the time.
+    """Pause the garbage collector during start-up, when collections find little and take a tenth of the time.
 
     Afterwards all new objects count as old. Otherwise the next collection would examine them all.
     """

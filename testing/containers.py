@@ -17,7 +17,7 @@ from barnabas.testing import embedded
 
 
 class KafkaContainer:
-    """One broker in this process. The image and the port inside the container mean nothing here."""
+    """One broker in this process. The image and the port inside the container are ignored."""
 
     def __init__(self, image: str = "", port: int = 9093, **settings: Any) -> None:
         self.image = image
@@ -32,7 +32,7 @@ class KafkaContainer:
         return self
 
     def with_kraft(self) -> Self:
-        """There is nothing else here."""
+        """Has no effect, because KRaft is the only mode."""
         return self
 
     def with_cluster_id(self, cluster_id: str) -> Self:
@@ -40,7 +40,7 @@ class KafkaContainer:
         return self
 
     def start(self, timeout: float = 30) -> Self:
-        """Start the broker. Returns when it serves."""
+        """Start the broker. Returns when it is ready."""
         settings = {variable.name: variable.text for variable in kafka_variables(self._variables)}
         self._running = embedded(overrides=settings)
         self._bootstrap = self._running.__enter__()

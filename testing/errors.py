@@ -1,7 +1,7 @@
-"""The errors when a cluster of processes does not do what a test asks of it."""
+"""The error raised when a test cluster fails to do what a test asks."""
 
 from __future__ import annotations
 
 
 class ClusterError(Exception):
-    """The cluster did not do in time what was asked of it. The text says which node failed, and why."""
+    """The cluster did not complete an operation in time. The message says which node failed, and why."""

@@ -44,14 +44,14 @@ CONTROLLER_ID: Final = 101
 BROKER_ID: Final = 1
 START_SECONDS: Final = 120.0
 STOP_SECONDS: Final = 60.0
-"""Both take a fraction of a second. So much later something hangs, also on a busy machine."""
+"""Starting and stopping take a fraction of a second. A wait this long means a hang, even on a busy machine."""
 _ONE_BROKER: Final = {
     "offsets.topic.replication.factor": 1,
     "transaction.state.log.replication.factor": 1,
     "transaction.state.log.min.isr": 1,
     "group.initial.rebalance.delay.ms": 0,
 }
-"""Kafka's defaults need three brokers for these. And a group that starts does not wait for a second member."""
+"""Kafka's defaults for these need three brokers. Also, a new group does not wait for a second member."""
 
 
 class EmbeddedError(Exception):
@@ -75,7 +75,7 @@ class _BoundNetwork:
 
 
 class _Nodes:
-    """The nodes in the thread, and how the thread that started them hears from them."""
+    """The nodes in the thread, and the state that they report to the thread that started them."""
 
     def __init__(
         self,
@@ -86,7 +86,7 @@ class _Nodes:
         *,
         is_scratch: bool,
     ) -> None:
-        """`is_scratch`: the directory is removed in the end."""
+        """`is_scratch`: the directory is removed at the end."""
         self._directory, self._port, self._overrides, self._security = directory, port, overrides, security
         self._is_scratch = is_scratch
         self.started: Final = threading.Event()
@@ -140,7 +140,7 @@ class _Nodes:
             controller_stop.request("the broker has stopped")
 
     def _settings(self, role: str, node_id: int, controller_port: int) -> Settings:
-        """The node's settings, its directory formatted if it is new."""
+        """The node's settings. Formats its directory if that is new."""
         is_secure = self._security is not None
         clients = client_listeners(f"{HOST}:{self._port}", secure=is_secure)
         protection: Mapping[str, str] = {"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT"}
@@ -199,14 +199,14 @@ def embedded(
 ) -> Iterator[Embedded]:
     """See `barnabas.testing.embedded`."""
     set_up_embedded()
-    raise_limit()  # and leave it: to lower it again would harm whoever has opened more by then
+    raise_limit()  # never lowered again: other code may have opened more files by then
     with contextlib.ExitStack() as stack:
         is_scratch = directory is None
         if directory is None:
             directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="barnabas-"))
         security = None
         if secure:
-            from barnabas.cli.secure.local import LocalSecurity  # with all of cryptography
+            from barnabas.cli.secure.local import LocalSecurity  # imports all of cryptography
 
             security = LocalSecurity(Path(directory) / "secure")
         nodes = _Nodes(Path(directory), port, overrides, security, is_scratch=is_scratch)

@@ -1,8 +1,8 @@
-"""Chooses ports for clusters of tests that run side by side. No two get the same, not even while a node is down.
+"""Chooses ports for test clusters that run side by side. No two clusters share a port, even while a node is down.
 
-A port that is free when somebody looks may be taken before it is bound. So a test claims its ports first, by
-binding the UDP ports of the same numbers, which no node uses. The system gives each to one process only, and takes it
-back when that process ends, however it ends.
+A port that is free when checked may be taken before it is bound. So a test first claims its ports by binding the UDP
+ports with the same numbers, which no node uses. The system gives each UDP port to only one process, and releases it
+when that process exits for any reason.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ from barnabas.testing.errors import ClusterError
 # Below the ports that systems hand out to outgoing connections, so that none of ours is taken meanwhile.
 PORTS = range(10_000, 32_000)
 STEP = 10
-"""Base ports are multiples of it, and one claim stands for so many ports."""
+"""Base ports are multiples of this, and one claim covers this many ports."""
 
 _until_the_end = contextlib.ExitStack()
 atexit.register(_until_the_end.close)
 
 
 def free_base_port(brokers: int, controllers: int, *, schema_registry: bool = False) -> int:
-    """A base port as `claimed` gives it, reserved until this process ends."""
+    """A base port as `claimed` gives it, reserved until this process exits."""
     return _until_the_end.enter_context(claimed(brokers, controllers, schema_registry=schema_registry))
 
 

@@ -27,11 +27,11 @@ if TYPE_CHECKING:
 
 POLL_SECONDS = 0.02
 STOP_SECONDS = 60.0
-"""A supervisor that is killed leaves its nodes behind."""
+"""Generous, because killing the supervisor would leave its nodes running."""
 READY_SECONDS = 180.0
 """Six nodes that start together on a busy machine take more than a minute."""
 REPORT_SECONDS = 15.0
-"""A busy machine answers late, and all nodes that do not answer cost this time once."""
+"""A busy machine answers late. Nodes that do not answer cost this time only once in total."""
 LAST_LINES = 20
 
 
@@ -81,7 +81,7 @@ class ClusterNode:
         self._act("pause")
 
     def resume(self) -> None:
-        """Let a paused process go on (SIGCONT)."""
+        """Resume a paused process with SIGCONT."""
         self._act("resume")
 
     def ready(self) -> bool:
@@ -96,7 +96,7 @@ class ClusterNode:
         """Return when the node is ready.
 
         Raises:
-            ClusterError: it is not within `timeout` seconds.
+            ClusterError: the node is not ready within `timeout` seconds.
         """
         deadline = time.monotonic() + timeout
         while not self.ready():
@@ -146,7 +146,7 @@ class Cluster:
         return [node for node in self.nodes if node.role == "controller"]
 
     def revive(self) -> None:
-        """Let all nodes run again that were killed, stopped or paused. Returns when they are ready."""
+        """Bring back all nodes that were killed, stopped or paused. Returns when they are ready."""
         away = [node for node in self.nodes if not node.ready()]
         for node in away:
             if node.pid is None:
@@ -197,7 +197,7 @@ def start_cluster(
 
 
 def _access(layout: Layout) -> ClientAccess:
-    from barnabas.cli.secure.local import access_in  # with all of cryptography
+    from barnabas.cli.secure.local import access_in  # imports all of cryptography
 
     return access_in(layout.security_directory, layout.bootstrap)
 
@@ -205,7 +205,7 @@ def _access(layout: Layout) -> ClientAccess:
 def _spawn(layout: Layout, owner: str) -> subprocess.Popen[str]:
     return subprocess.Popen(
         dev_command(layout, restart=False, owner=owner),
-        stdin=subprocess.PIPE,  # which ends with this process, even if it is killed
+        stdin=subprocess.PIPE,  # closes when this process exits, even if it is killed
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
@@ -213,7 +213,7 @@ def _spawn(layout: Layout, owner: str) -> subprocess.Popen[str]:
 
 
 def _wait_for_ready_line(process: subprocess.Popen[str], timeout: float) -> None:
-    """Read what the supervisor says until it is ready; later lines are read and dropped, so that it never blocks."""
+    """Read the supervisor's output until it is ready. Later lines are read and dropped, so that it never blocks."""
     said: list[str] = []
     told = threading.Event()
     ready = False

@@ -6,8 +6,8 @@
 These run once a session, and tests see each other's topics: `barnabas_embedded` (bootstrap servers), `barnabas_secure`
 (the same with TLS and a password) and `barnabas_cluster` (processes).
 
-Registered as the entry point `pytest11`, so every pytest run in an environment with Barnabas imports this module:
-it imports nothing of the product until a fixture is used.
+This module is a `pytest11` entry point, so pytest imports it wherever Barnabas is installed. It therefore imports
+nothing else from Barnabas until a fixture is used.
 """
 
 from __future__ import annotations
@@ -30,10 +30,10 @@ if TYPE_CHECKING:
 
 
 class _CompiledBefore:
-    """Finds the product's modules as Python does, with the bytecode that their installation made.
+    """Finds Barnabas's modules as Python does, and uses the bytecode from their installation.
 
-    pytest rewrites the assertions of all packages that have plugins. So it would compile each module of the product
-    again, wherever it cannot keep the result, and run it more slowly.
+    pytest rewrites the assertions in every package that has a plugin. Without this finder, it would recompile each
+    module wherever it cannot cache the result, and the modules would run more slowly.
     """
 
     @staticmethod
@@ -50,13 +50,13 @@ _MARKER = (
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Make the marker known."""
+    """Register the marker."""
     config.addinivalue_line("markers", _MARKER)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Show what the nodes did when a test fails. Those in this process log as the test itself does."""
+    """Show what the nodes did when a test fails. In-process nodes log to the same place as the test."""
     report = yield
     running: Kafka | None = getattr(item, "funcargs", {}).get("barnabas")
     if report.when == "call" and report.failed and running is not None and running.cluster is not None:
@@ -74,7 +74,7 @@ def _barnabas_clusters() -> Iterator[SharedClusters]:
 
 @pytest.fixture
 def barnabas(request: pytest.FixtureRequest, _barnabas_clusters: SharedClusters) -> Iterator[Kafka]:
-    """A cluster without anything of other tests. The marker `barnabas` has its arguments."""
+    """A cluster with nothing left over from other tests. The `barnabas` marker supplies its arguments."""
     marker = request.node.get_closest_marker("barnabas")
     with _barnabas_clusters.fresh(**({} if marker is None else marker.kwargs)) as running:
         yield running
@@ -91,7 +91,7 @@ def barnabas_embedded() -> Iterator[str]:
 
 @pytest.fixture(scope="session")
 def barnabas_secure() -> Iterator[ClientAccess]:
-    """The settings with which clients reach one broker in this process that encrypts, and wants a password."""
+    """The client settings for one broker in this process that uses TLS and requires a password."""
     from barnabas.testing import embedded
 
     with embedded(secure=True) as access:

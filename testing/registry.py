@@ -20,11 +20,11 @@ from barnabas.testing.errors import ClusterError
 
 _START_SECONDS: Final = 120.0
 _STOP_SECONDS: Final = 60.0
-"""Both take a fraction of a second. So much later something hangs, also on a busy machine."""
+"""Starting and stopping take a fraction of a second. A wait this long means a hang, even on a busy machine."""
 
 
 class _Thread:
-    """The registry, and how the thread that started it hears from it."""
+    """The registry, and the state that it reports to the thread that started it."""
 
     def __init__(self, settings: RegistrySettings, security: SecuritySettings) -> None:
         self._settings, self._security = settings, security
@@ -44,7 +44,7 @@ class _Thread:
             self.started.set()
 
     def stop(self) -> None:
-        """From the other thread."""
+        """Ask the registry to stop. Called from the other thread."""
         if self._token is not None:
             with suppress(trio.RunFinishedError):
                 self._token.run_sync_soon(self._scope.cancel)

@@ -1,4 +1,4 @@
-"""A running cluster as tests see it: what was written, what a group has read, and what should go wrong."""
+"""A running cluster as tests see it: its records, its groups' progress, and the failures to inject."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _OFFSETS: Final = "__consumer_offsets"
 
 
 class Kafka:
-    """A cluster for tests. `bootstrap` goes to the clients under test, and the methods tell what they did.
+    """A cluster for tests. Give `bootstrap` to the clients under test, and use the methods to check what they did.
 
     kafka.create_topic("orders", partitions=3)
     place_order(kafka.bootstrap)
@@ -62,7 +62,7 @@ class Kafka:
         return f"<Kafka at {self.bootstrap}>"
 
     def close(self) -> None:
-        """Close the connections of this object. The cluster runs on."""
+        """Close the connections of this object. The cluster keeps running."""
         self._stop_registry()
         self._closing.close()
 
@@ -72,7 +72,7 @@ class Kafka:
 
     @property
     def schema_registry(self) -> str:
-        """The URL of a schema registry beside this cluster. It is started when it is first asked for."""
+        """The URL of a schema registry for this cluster. The registry starts on first use."""
         if self._registry_url is None:
             registry = schema_registry(self.bootstrap, **self._settings)
             self._registry_url = self._registry.enter_context(registry)
@@ -85,7 +85,7 @@ class Kafka:
     # Topics and records
 
     def create_topic(self, name: str, partitions: int = 1, **settings: str) -> None:
-        """Create a topic. `settings` have underscores for dots: `cleanup_policy="compact"`."""
+        """Create a topic. In `settings`, write underscores for dots: `cleanup_policy="compact"`."""
         configs = {setting.replace("_", "."): value for setting, value in settings.items()}
         new = NewTopic(name, partitions, configs=configs)
         _raise_any(self._admin.call(lambda admin: admin.create_topics([new])))
@@ -100,7 +100,7 @@ class Kafka:
     ) -> list[ConsumerRecord[Any, Any]]:
         """Every record of a topic, partition by partition. Empty if there is no such topic.
 
-        `key` and `value` decode, as in `value=json.loads`. `committed` leaves out what is in open or aborted
+        `key` and `value` decode, as in `value=json.loads`. `committed` leaves out the records of open or aborted
         transactions.
         """
         partitions = self._partitions(topic)
@@ -169,11 +169,12 @@ class Kafka:
         listed = self._admin.call(lambda admin: admin.list_offsets(points))
         return {place: found.offset for place, found in _without_errors(listed).items()}
 
-    # What only tests do
+    # Test controls
 
     def reset(self) -> None:
-        """Delete all topics with their records, and all groups and transactions. Nodes that were stopped run again, and
-        nothing fails any more.
+        """Delete all topics with their records, and all groups and transactions.
+
+        Also restarts stopped nodes and clears all injected failures.
         """
         self._stop_registry()
         if self.cluster is not None:
@@ -195,7 +196,7 @@ class Kafka:
         """Move the brokers' wall clock forward."""
         self._control("clock", seconds=seconds)
 
-    # What should go wrong
+    # Fault injection
 
     def fail(
         self,
@@ -210,12 +211,12 @@ class Kafka:
         silent: bool = False,
         broker: int | None = None,
     ) -> None:
-        """Let the next requests of clients fail: `kafka.fail("Produce", error="NOT_LEADER_OR_FOLLOWER", times=2)`.
+        """Make the next client requests fail: `kafka.fail("Produce", error="NOT_LEADER_OR_FOLLOWER", times=2)`.
 
         Args:
             api: the name of the API in Kafka's protocol. None: all but ApiVersions.
-            error: the error in the answer. Without any of `error`, `close` and `silent`, requests are only late.
-            times: how many requests each broker lets fail. None: all, until `heal()`.
+            error: the error in the answer. Without any of `error`, `close` and `silent`, requests are only delayed.
+            times: how many requests each broker fails. None: all, until `heal()`.
             topic: only requests that name this topic.
             client_id: only requests of this client.
             delay: seconds before anything happens.
@@ -231,27 +232,27 @@ class Kafka:
     def pretend(self, release: str) -> None:
         """Serve clients as an older release of Apache Kafka does, from "2.1" on, until `heal()`."""
         if self.cluster is not None:
-            raise ClusterError("only a single broker can do that: others could not speak to it")
+            raise ClusterError("this needs a single-broker cluster: other brokers could not talk to it")
         self._control("pretend", release=release)
 
     def heal(self) -> None:
-        """Let everything work again."""
+        """Clear all injected failures."""
         self._control("heal")
 
     def fill_disks(self) -> None:
-        """Let the brokers refuse records as if their disks were full, until `heal()`."""
+        """Make the brokers refuse records as if their disks were full, until `heal()`."""
         self._control("fill")
 
     def fence(self, broker: int = 1) -> None:
-        """Let the controller treat a broker as lost, though it runs, until `heal()`. Others lead its partitions."""
+        """Make the controller treat a running broker as lost, until `heal()`. Other brokers lead its partitions."""
         self._control("fence", broker)
 
     def move_leader(self, topic: str, partition: int = 0, to: int | None = None) -> int:
-        """Let another broker lead a partition. Returns its id. `to` chooses one of the partition's replicas."""
+        """Move a partition's leadership to another broker, and return its id. `to` chooses one of the replicas."""
         return self._move(lambda admin: move_leader(admin, topic, partition, to))
 
     def move_coordinator(self, group: str, to: int | None = None) -> int:
-        """Let another broker coordinate a group. Returns its id."""
+        """Move a group's coordinator to another broker, and return its id."""
         return self._move(lambda admin: move_coordinator(admin, group, to))
 
     def _move(self, ask: Callable[[AsyncAdmin], Awaitable[int]]) -> int:
@@ -261,7 +262,7 @@ class Kafka:
             raise ClusterError(str(error)) from None
 
     def _control(self, action: str, broker: int | None = None, **given: Any) -> None:
-        """Of one broker, or of all."""
+        """Send a control action to one broker, or to all."""
         if broker is not None and not 0 < broker <= len(self._controls):
             raise ClusterError(f"there is no broker {broker}, only 1 to {len(self._controls)}")
         try:

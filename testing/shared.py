@@ -1,7 +1,7 @@
 """Clusters that the tests of a session share. Each test gets one as if it were new.
 
-A cluster is started for the first test that asks for its shape: brokers, encryption, settings. After each test all
-topics, groups and transactions go, nodes that the test has stopped run again, and nothing fails any more.
+A cluster is started for the first test that asks for its shape: brokers, encryption, settings. After each test, all
+topics, groups and transactions are deleted, stopped nodes are restarted, and injected failures are cleared.
 """
 
 from __future__ import annotations

@@ -59,7 +59,7 @@ def _coordinator(cluster: Cluster, group: str) -> Coordinator:
 
 
 async def _describe(cluster: Cluster, group: str) -> GroupDescription:
-    """Ask as for the new protocol first. If that does not know the group, it is a classic one, or does not exist."""
+    """Try the new protocol's request first. If that does not find the group, it is classic or does not exist."""
     coordinator = _coordinator(cluster, group)
     node = await coordinator.find()
     try:

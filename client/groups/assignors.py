@@ -93,9 +93,7 @@ def assign_cooperative_sticky(members: Iterable[Subscriber], partitions: Mapping
 
 
 def _holders(members: Iterable[Subscriber]) -> dict[Place, set[str]]:
-    """The owners of each partition by the latest generation. There is only one, unless the group had lost some
-    members.
-    """
+    """The owners of each partition in the latest generation. There is only one, unless the group lost members."""
     latest: dict[Place, int] = {}
     holders: dict[Place, set[str]] = {}
     for member in members:
@@ -136,7 +134,7 @@ class _Sticky:
         return {load.member.member_id: sorted(load.places) for load in self._loads}
 
     def _keep(self) -> None:
-        """If several members claim a partition, the latest generation wins. If these are equal, nobody keeps it."""
+        """If several members claim a partition, the latest generation wins. On a tie, no member keeps it."""
         holders = _holders(load.member for load in self._loads)
         loads = {load.member.member_id: load for load in self._loads}
         for place in self._places:
@@ -146,9 +144,7 @@ class _Sticky:
         self._give_up_surplus()
 
     def _give_up_surplus(self) -> None:
-        """If all members subscribe alike, nobody keeps more than an equal share. `_level` alone would be slow
-        at that.
-        """
+        """If all subscriptions are equal, cap each member at an equal share. `_level` alone would do this slowly."""
         if len({load.member.topics for load in self._loads}) != 1:
             return
         share = -(-len(self._places) // len(self._loads))

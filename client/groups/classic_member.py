@@ -65,7 +65,7 @@ class _Stage(Enum):
 
 
 _BEATING: Final = frozenset({_Stage.STABLE, _Stage.JOIN})
-"""To give up partitions before joining again may take long, and the session must not end meanwhile."""
+"""Giving up partitions before a rejoin can take a long time, and the session must not expire meanwhile."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +143,7 @@ class ClassicMember:
             self._topics = topics
             self._join_again = True
 
-    # What to do
+    # Actions
 
     def next(self, now: float) -> Action:
         """See `Member`."""
@@ -225,7 +225,7 @@ class ClassicMember:
         return Send(request, min(config.request_timeout, config.session_timeout))
 
     def _go(self, now: float) -> Action:
-        """Leave the group, and tell the coordinator if it knows this member. Everything owned is lost from now on."""
+        """Leave the group, and tell the coordinator if it knows this member. All owned partitions are lost."""
         request = self.leave(_AWAY)
         self._left = self._lost_all = True
         self._generation = _NO_GENERATION
@@ -287,7 +287,7 @@ class ClassicMember:
             case DescribeGroupsResponse():
                 return self._compare(response, now)
             case _:
-                raise TypeError(f"{response.NAME} answers nothing that a classic member asks")
+                raise TypeError(f"{response.NAME} is not a response to any request of a classic member")
 
     def _joined(self, response: JoinGroupResponse, now: float) -> bool:
         code = ErrorCode.of(response.error_code)
@@ -364,7 +364,7 @@ class ClassicMember:
         try:
             assigned = [decode_assignment(member.member_assignment) for member in group.members]
         except MalformedMessage:
-            return False  # these members have another kind of client, which looks after itself
+            return False  # these members use another kind of client, which handles this itself
         self._counts = dict(Counter(topic for places in assigned for topic, _ in places))
         return False
 

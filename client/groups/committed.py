@@ -42,7 +42,7 @@ class OffsetAndMetadata:
 
 
 class CommitFailed(BrokerError):
-    """The group has gone on without this consumer, or has given the partition away, so the offsets are not committed.
+    """The offsets were not committed, because the group has dropped this consumer or reassigned the partition.
 
     The partition's new owner may read the records since the last commit again.
     """
@@ -100,7 +100,7 @@ async def commit(
     """Commit offsets, and return the partitions that were refused.
 
     Raises CommitFailed if the group refuses this member. Raises TimedOut if the coordinator does not answer in time:
-    then the offsets may be committed or not.
+    then the offsets may or may not be committed.
     """
     new = OffsetCommitRequest
     message = new(

@@ -118,7 +118,7 @@ class ConsumerMember:
             self._topics = topics
             self._next_heartbeat = now
 
-    # What to do
+    # Actions
 
     def next(self, now: float) -> Action:
         """See `Member`."""
@@ -147,7 +147,7 @@ class ConsumerMember:
         return self._wait()
 
     def _go(self, now: float) -> Action:
-        """Leave the group, and tell the coordinator if it knows this member. Everything owned is lost from now on."""
+        """Leave the group, and tell the coordinator if it knows this member. All owned partitions are lost."""
         request = self.leave()
         self._left = self._lost_all = True
         self._epoch = _JOIN
@@ -189,8 +189,10 @@ class ConsumerMember:
         return self._epoch > 0 and not self._changing and self._told_owned != self._owned
 
     def _heartbeat(self) -> ConsumerGroupHeartbeatRequest:
-        """A heartbeat with all data when joining, and after an answer was lost, because that may have had an
-        assignment: a member that sends everything also gets everything. Otherwise it has only what has changed.
+        """The next heartbeat. It normally has only the fields that have changed.
+
+        It has all fields when joining, and after a lost response, which may have carried an assignment. The coordinator
+        answers a full heartbeat with the full assignment.
         """
         config, joins = self._config, self._epoch == _JOIN
         if joins:

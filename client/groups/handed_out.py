@@ -1,7 +1,7 @@
 """The partitions whose records a consumer has returned since its last commit, and which of them it has lost since.
 
-Transactions that commit offsets need this. If a partition went away, the results of its records must not be committed,
-because its new owner reads them again.
+Transactions that commit offsets need this. If a partition was taken away, the results of its records must not be
+committed, because its new owner reads them again.
 """
 
 from __future__ import annotations
@@ -26,12 +26,13 @@ class HandedOut:
         self._places.add(place)
 
     def gone(self, places: Iterable[Place]) -> None:
-        """These partitions go away."""
+        """The consumer is losing these partitions."""
         self._gone |= self._places.intersection(places)
 
     def check(self, what: str) -> None:
-        """CommitFailed if records were returned from a partition that has gone away since the last commit, even if it
-        came back.
+        """Raise CommitFailed if records were returned from a partition that was lost since the last commit.
+
+        This applies even if the consumer has the partition again.
 
         From now on these records count as given up. `what` is the group.
         """

@@ -60,7 +60,7 @@ class Wait:
 
 @dataclass(frozen=True, slots=True)
 class Fail:
-    """The membership has ended for good, with this error."""
+    """The membership has ended permanently, with this error."""
 
     error: ClientError
 

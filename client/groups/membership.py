@@ -45,7 +45,7 @@ _CLOSE_SECONDS: Final = 5.0
 _START_PATIENCE: Final = 1.0
 """Seconds to wait for missing leaders before the other partitions are read."""
 _LOOKS: Final = 10
-"""How often in `max_poll_interval` to check whether the user is still there. The delay may be one such part."""
+"""The number of checks per `max_poll_interval` that the user is still active. Detection can be one check late."""
 _AWAY: Final = (
     "leaving group %s: the program did not ask for the next record within max_poll_interval=%g s; raise it, or do less"
     " with a record or batch"
@@ -113,8 +113,9 @@ class Reader(Protocol):
     """The part of the consumer that its membership uses."""
 
     async def rest(self, places: frozenset[Place], patience: float) -> None:
-        """Return no more records of these partitions. The call ends when the user has no record of them in hand, or
-        after `patience` seconds.
+        """Return no more records of these partitions.
+
+        The call returns when the user has no record of them in hand, or after `patience` seconds.
         """
         ...
 
@@ -248,7 +249,7 @@ class Membership:
                 await self._session.leave()
 
     async def _watch_user(self, session: GroupSession) -> None:
-        """Leave the group if the user does not come back in time, so that others can read on."""
+        """Leave the group if the user does not come back in time, so that others can take its partitions."""
         limit = self._config.max_poll_interval
         seen, seen_at = self._reader.progress, trio.current_time()
         with self._watching:
@@ -414,7 +415,7 @@ class Membership:
             _log.warning("the offsets of %d partitions are not committed: %s", len(places), error)
 
     def _check_member(self) -> None:
-        """An empty group would take the offsets of a former member for those of a simple consumer."""
+        """Refuse a commit from a former member. An empty group would accept it as a simple consumer's commit."""
         member = self.member
         if member is not None and member.generation.epoch <= 0:
             raise CommitFailed(ErrorCode.UNKNOWN_MEMBER_ID, f"group {self._config.group}")

@@ -1,7 +1,7 @@
-"""The task of a consumer in a group: does what the member's core wants, and reports the outcome to it.
+"""The task of a consumer in a group: carries out the actions of the member's core, and reports the outcome to it.
 
-To give up partitions and to take new ones may take long, because of the user's callbacks or a commit. So both run
-beside the heartbeats. This task also looks regularly for new topics that match a pattern, and for new partitions.
+Giving up partitions and taking new ones can be slow, because of the user's callbacks or a commit. So both run beside
+the heartbeats. This task also looks regularly for new topics that match a pattern, and for new partitions.
 """
 
 from __future__ import annotations
@@ -35,15 +35,16 @@ _LOOK_FOR_MISSING: Final = 1.0
 
 
 class GroupHost(Protocol):
-    """The part of the consumer that its membership uses."""
+    """The part of the membership that its session uses."""
 
     async def give_up(self, places: frozenset[Place], *, lost: bool) -> None:
         """Stop reading these partitions. Commit what was read, unless they are lost."""
         ...
 
     async def take(self, places: frozenset[Place]) -> frozenset[Place]:
-        """Also read these partitions, from the group's positions. Returns those that are read now. None are if the
-        member has left the group by then.
+        """Also read these partitions, from the group's positions.
+
+        Returns the partitions that are now being read. The result is empty if the member has left the group by then.
         """
         ...
 
@@ -198,7 +199,7 @@ class GroupSession:
             try:
                 await self._coordinator.request(request, ResponseMessage, patience=self._leave_timeout)
             except (ConnectionLost, ClientError):
-                return  # its session ends by itself
+                return  # its session will expire
 
 
 def known_topics(view: ClusterView) -> Mapping[str, Topic]:

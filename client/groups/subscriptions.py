@@ -1,8 +1,8 @@
 """The subscriptions and assignments that classic members exchange, in the formats of Apache Kafka's clients
 (ConsumerProtocol; versions 0 to 3). The coordinator passes them on without reading them.
 
-Both begin with an int16 version; later versions only add fields. The sticky assignors keep what they own in the user
-data instead of in the fields that came later, so both are written and read.
+Both begin with an int16 version; later versions only add fields. The sticky assignors store owned partitions in the
+user data instead of the newer fields, so this module writes and reads both.
 """
 
 from __future__ import annotations
@@ -91,8 +91,9 @@ def _by_topic(places: Iterable[Place]) -> dict[str, list[int]]:
 
 
 def _user_data(assignor: str, held: dict[str, list[int]], generation: int) -> bytes | None:
-    """For the sticky assignor topics with partitions, and then the generation. For the cooperative one only the
-    generation.
+    """The sticky assignor stores topics with partitions, then the generation.
+
+    The cooperative one stores only the generation.
     """
     if assignor == "cooperative-sticky":
         return _INT32.pack(generation)
@@ -107,7 +108,7 @@ def _user_data(assignor: str, held: dict[str, list[int]], generation: int) -> by
 
 
 def _sticky_data(data: bytes) -> tuple[tuple[Place, ...], int]:
-    """Read the partitions that the sticky assignor has stored. Unreadable data counts as none."""
+    """Read the partitions that the sticky assignor has stored. Unreadable data counts as no partitions."""
     places: list[Place] = []
     try:
         (topics,), at = _INT32.unpack_from(data), _INT32.size

@@ -1,6 +1,6 @@
 """The client of a schema registry, and serializers that use it.
 
-Light: nothing is imported until a name is used.
+Nothing is imported until a name is used.
 """
 
 from __future__ import annotations

@@ -28,11 +28,11 @@ _TYPE: Final = "application/vnd.schemaregistry.v1+json"
 _PORTS: Final = {"http": 80, "https": 443}
 _CONNECT_SECONDS: Final = 10.0
 _ANSWER_SECONDS: Final = 10.0
-"""After so long a question is asked again, at the next address if there are several. Changes get the whole time."""
+"""Seconds until a read is retried, at the next address if there are several. Writes get the full timeout."""
 
 
 class RegistryTls(TypedDict, total=False):
-    """For an https:// address; each as in `SecuritySettings`."""
+    """TLS settings for an https:// address. They mean the same as in `SecuritySettings`."""
 
     ssl_context: ssl.SSLContext | None
     ssl_cafile: str | None
@@ -77,7 +77,7 @@ class Asking:
     async def ask(
         self, read: Callable[[Any], T], method: str, *path: str | int, body: Any = None, **query: str | bool
     ) -> T:
-        """Ask until there is an answer, and return what `read` makes of its JSON."""
+        """Retry until there is a response. Returns the result of `read` on its JSON."""
         target = "/".join(quote(str(part), safe="") for part in path if part != "")
         if given := {name: "true" if value is True else value for name, value in query.items() if value}:
             target += f"?{urlencode(given)}"

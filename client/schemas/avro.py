@@ -31,7 +31,8 @@ class AvroFormat:
         name, namespace = (raw.get("name"), raw.get("namespace")) if isinstance(raw, dict) else (None, None)
         self.name: Final = f"{namespace}.{name}" if name and namespace and "." not in name else name
         self._is_bytes: Final = raw in _BYTES
-        # fastavro finds the names of other schemas only in a record. One with a single field has the same bytes.
+        # fastavro resolves the names of other schemas only inside a record. A record with one field encodes to the same
+        # bytes as that field.
         self._is_inside: Final = reader is not None or self.name is None
         self._schema: Final = _parse(written, inside=self._is_inside)
         self._reader: Final = None if reader is None else _parse(reader, inside=True)
@@ -72,11 +73,11 @@ def _read(text: str) -> Any:
     try:
         return json.loads(text)
     except (ValueError, RecursionError) as error:
-        raise ValueError(f"the schema is no JSON: {error}") from None
+        raise ValueError(f"the schema is not valid JSON: {error}") from None
 
 
 def _parse(found: WithReferences, *, inside: bool) -> Any:
-    """ValueError if it makes no sense to fastavro. `inside`: as the only field of a record."""
+    """Raises ValueError if fastavro rejects the schema. `inside`: parse it as the only field of a record."""
     named: dict[str, Any] = {}
     raw = _read(found.schema.text)
     try:
@@ -87,4 +88,4 @@ def _parse(found: WithReferences, *, inside: bool) -> Any:
     except UnknownType as error:
         raise ValueError(f"the schema has an undefined name: {error.name}") from None
     except (SchemaParseException, KeyError, TypeError, AttributeError, RecursionError) as error:
-        raise ValueError(f"this is no Avro schema: {error!r}") from None
+        raise ValueError(f"this is not a valid Avro schema: {error!r}") from None

@@ -41,7 +41,7 @@ _TYPES: Final[dict[Any, Any]] = {
 
 
 def avro_schema(hint: Any) -> str:
-    """The text of a type's schema. ConfigurationError if it can have none."""
+    """The text of a type's schema. ConfigurationError if the type cannot be described."""
     return json.dumps(_Writer().type(hint))
 
 
@@ -51,7 +51,7 @@ class _Writer:
         """Avro defines a name once, and then only refers to it."""
 
     def type(self, hint: Any, default: Any = None) -> Any:
-        """In a union, the type of the default comes first, as Avro wants it."""
+        """In a union, the type of the default comes first, as Avro requires."""
         kind, parts = parts_of(hint)
         if kind is Decimal:
             return _decimal(hint)

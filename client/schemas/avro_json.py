@@ -1,7 +1,8 @@
-"""Avro's values as JSON has them, and back.
+"""Converts Avro values to JSON and back.
 
-Dates, times, decimals and UUIDs are text. Each byte of `bytes` is a character, as in the defaults of Avro's schemas.
-In a union, the first type that fits is taken. Avro's own JSON, which names it, is understood too: `{"string": "tea"}`.
+Dates, times, decimals and UUIDs are text. Each byte of `bytes` is a character, as in the defaults of Avro's schemas. In
+a union, the first type that fits is taken. Avro's own JSON encoding, which names the type, works too:
+`{"string": "tea"}`.
 """
 
 from __future__ import annotations
@@ -88,7 +89,7 @@ def _name(schema: Any) -> str:
 
 
 def _fits(value: Any, schema: Any, named: Named) -> bool:
-    """Whether JSON would have it so. The parts of lists and dicts are not looked at."""
+    """Whether this JSON value fits the schema. Does not check the items of lists and dicts."""
     definition = _definition(schema, named)
     kind, logical = definition["type"], definition.get("logicalType", "")
     match kind:
@@ -146,4 +147,4 @@ _TEXTS: Final[Mapping[str, Callable[[str], Any]]] = {
     "local-timestamp": datetime.fromisoformat,
     "time": time.fromisoformat,
 }
-"""By how the names of logical types begin."""
+"""Keyed by the prefix of the logical type's name."""

@@ -1,4 +1,4 @@
-"""Makes blocking methods of a trio client's async ones, for clients that hold nothing open between two calls."""
+"""Turns a trio client's async methods into blocking ones, for clients that keep nothing open between calls."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 
 class Blocking(Generic[C]):
-    """The base of a class with such methods."""
+    """The base class for blocking clients."""
 
     def __init__(self, client: C) -> None:
         self.client: Final = client

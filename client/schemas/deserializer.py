@@ -46,7 +46,7 @@ class SchemaDeserializer(RecordDeserializer[T], Generic[T]):
         registry: the registry, or its address.
         type: a dataclass, a TypedDict or the class of a Protobuf message. Without one, you get dicts, and Protobuf's
             messages.
-        schema: for Avro, the schema to read with, if it is another one than that of the record. It fills in defaults.
+        schema: for Avro, the schema to read with, if it differs from the record's schema. It fills in defaults.
         json_values: return values for `json.dumps`. Dates, for example, are text.
         """
         self._registry: Final = SchemaRegistry(registry) if isinstance(registry, str) else registry
@@ -63,7 +63,7 @@ class SchemaDeserializer(RecordDeserializer[T], Generic[T]):
         id, content = split(data, record.headers, is_key=is_key)
         format = self._formats.get(id)
         if format is None:
-            if (error := self._unknown.pop(id, None)) is not None:  # only for this record: it may be registered soon
+            if (error := self._unknown.pop(id, None)) is not None:  # fail only this record: it may be registered soon
                 raise error
             raise LookUpFirst(partial(self._lookups.once, id, partial(self._look_up, id)))
         if isinstance(format, Exception):

@@ -1,4 +1,4 @@
-"""The formats of data: Avro, JSON and Protobuf. Each is imported when its first schema comes."""
+"""The data formats: Avro, JSON and Protobuf. Each is imported when its first schema is used."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Format(Protocol):
 
     @property
     def name(self) -> str | None:
-        """The name that the schema has for them."""
+        """The name that the schema gives its values."""
         ...
 
     def encode(self, value: Any) -> bytes:
@@ -30,7 +30,7 @@ class Format(Protocol):
         ...
 
     def decode(self, data: bytes) -> Any:
-        """ValueError, EOFError and others if the data do not fit the schema or the type."""
+        """ValueError, EOFError and others if the data does not fit the schema or the type."""
         ...
 
     def encode_json(self, value: Any) -> bytes:
@@ -43,9 +43,9 @@ class Format(Protocol):
 
 
 def format_of(written: WithReferences, hint: Any = None, reader: WithReferences | None = None) -> Format:
-    """`hint`: the type of the values. `reader`: the schema for reading, if it is another one.
+    """`hint`: the type of the values. `reader`: the reader schema, if it differs from the writer schema.
 
-    ValueError if the schema makes no sense; ConfigurationError if it can be read by nothing that is installed.
+    Raises ValueError if the schema is invalid, and ConfigurationError if no installed package can read it.
     """
     type = written.schema.type
     if type not in _CLASSES:
@@ -54,7 +54,7 @@ def format_of(written: WithReferences, hint: Any = None, reader: WithReferences 
 
 
 def schema_of(type: str, hint: Any) -> Schema:
-    """The schema of a Python type, in a format. ConfigurationError if there can be none."""
+    """The schema of a Python type, in a format. ConfigurationError if the type cannot be described."""
     return cast("Schema", _imported(type, "schema_of")(hint))
 
 
@@ -66,7 +66,7 @@ def _imported(type: str, name: str) -> Any:
 
 
 async def written_with(registry: SchemaRegistry, id: int | str) -> WithReferences:
-    """Get the schema with this id or guid, and those that it needs."""
+    """Get the schema with this id or guid, and the schemas that it references."""
     schema = await registry.schema(id)
     if schema.type == "PROTOBUF":
         schema = await registry.schema(id, compiled=True)
@@ -74,11 +74,11 @@ async def written_with(registry: SchemaRegistry, id: int | str) -> WithReference
 
 
 async def with_references(registry: SchemaRegistry, schema: Schema) -> WithReferences:
-    """Get the schemas that this one needs."""
+    """Get the schemas that this one references."""
     found: dict[str, Schema] = {}
     waiting = [(reference, False) for reference in reversed(schema.references)]
     needed: dict[str, Schema] = {}
-    # A stack instead of calls, because references may go deeper than Python can.
+    # Use a stack, because references may nest deeper than Python's recursion limit.
     while waiting:
         reference, is_ready = waiting.pop()
         if is_ready:

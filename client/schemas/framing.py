@@ -1,7 +1,7 @@
 """The bytes that say which schema a key or value has, as Confluent's serializers write them.
 
-In front of the data: a zero and the schema's id in four bytes, or a one and its guid in 16 bytes. Newer serializers may
-write the same into a header instead. With Protobuf, the place of the message in its schema follows.
+The data is prefixed with a 0 byte and the 4-byte schema id, or with a 1 byte and the 16-byte guid. Newer serializers
+may put these bytes in a header instead. With Protobuf, the message indexes follow.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Final
 from uuid import UUID
 
 HEADERS: Final = {True: "__key_schema_id", False: "__value_schema_id"}
-"""By whether it is the key's."""
+"""The header name for a key (True) and for a value (False)."""
 _ID_END: Final = 5
 _GUID_END: Final = 17
 

@@ -42,7 +42,7 @@ _TYPES: Final[Mapping[Any, Any]] = {
 
 
 def json_schema(hint: Any) -> str:
-    """The text of a type's schema. ConfigurationError if it can have none."""
+    """The text of a type's schema. ConfigurationError if the type cannot be described."""
     return json.dumps({"$schema": _DRAFT, **_schema(hint, ())})
 
 
@@ -77,7 +77,8 @@ def _record(record: Any, outer: tuple[Any, ...]) -> dict[str, Any]:
         properties[field.name] = {**_schema(field.hint, (*outer, record)), **has_default}
         if field.is_required:
             required.append(field.name)
-    # Closed, because otherwise no property could ever be added: older records may have anything under its name.
+    # The object is closed. Otherwise no property could ever be added, because older records might already use its name
+    # for any value.
     return {
         "title": record.__name__,
         "type": "object",

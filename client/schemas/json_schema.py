@@ -48,7 +48,7 @@ class JsonFormat:
     """See `barnabas.client.schemas.formats.Format`."""
 
     def __init__(self, written: WithReferences, hint: Any = None, reader: WithReferences | None = None) -> None:
-        """With `reader`, its schema is the one that counts."""
+        """If `reader` is given, its schema is used instead."""
         chosen = written if reader is None else reader
         raw = _read(chosen.schema.text)
         resources = [
@@ -86,7 +86,7 @@ def _read(text: str) -> Any:
         if isinstance(raw, dict):
             validator_for(raw, default=Draft7Validator).check_schema(raw)
     except SchemaError as error:
-        raise ValueError(f"this is no JSON Schema: {error.json_path}: {error.message}") from None
+        raise ValueError(f"this is not a valid JSON Schema: {error.json_path}: {error.message}") from None
     except (ValueError, RecursionError) as error:
-        raise ValueError(f"the schema is no JSON: {error}") from None
+        raise ValueError(f"the schema is not valid JSON: {error}") from None
     return raw

@@ -17,7 +17,7 @@ class _Lookup:
 
 
 class Lookups:
-    """Several threads may use the same one. Each makes its own lookups, because it has its own event loop."""
+    """Threads may share an instance. Each thread makes its own lookups, because it has its own event loop."""
 
     def __init__(self) -> None:
         self._running: Final[dict[tuple[trio.lowlevel.TrioToken, Hashable], _Lookup]] = {}
@@ -25,7 +25,7 @@ class Lookups:
     async def once(self, what: Hashable, ask: Callable[[], Awaitable[None]]) -> None:
         """Await `ask`, or wait until another task has done it, and raise the same ClientError.
 
-        If that task was cancelled, nothing was looked up. So see afterwards whether the result is there.
+        If that task was cancelled, nothing was looked up. The caller must therefore check for the result afterwards.
         """
         place = (trio.lowlevel.current_trio_token(), what)
         lookup = self._running.get(place)

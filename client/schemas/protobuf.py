@@ -26,12 +26,12 @@ Place: TypeAlias = tuple[int, ...]
 _WELL_KNOWN: Final = re.compile(r"google/(protobuf|type)/[a-z_]+\.proto")
 _FIRST: Final = (0,)
 _MOST_STEPS: Final = 100
-"""Messages are not nested more deeply."""
+"""The maximum nesting depth of messages."""
 _LONGEST_SHIFT: Final = 28
 
 
 def schema_of(hint: Any) -> Schema:
-    """The file with the class of a message, without those that it imports."""
+    """The schema of the file that defines this message class, without its imports."""
     return file_schema(hint.DESCRIPTOR.file)
 
 
@@ -114,7 +114,7 @@ def _messages(messages: Iterable[DescriptorProto], outer: Place, path: str) -> I
 
 
 def _compiled(text: str, name: str) -> FileDescriptorProto | None:
-    """None if it is the text of a schema."""
+    """Decode a compiled file from base64. None if `text` is schema source instead."""
     try:
         file = FileDescriptorProto.FromString(base64.b64decode(text, validate=True))
     except (binascii.Error, DecodeError, ValueError):
@@ -151,7 +151,7 @@ def _place_bytes(place: Place | None) -> bytes | None:
 
 
 def _varint(number: int) -> bytes:
-    """As Avro writes integers: with the sign in the last bit."""
+    """As Avro writes integers: with the sign in the lowest bit."""
     rest, found = number << 1, bytearray()
     while rest > 0x7F:
         found.append(rest & 0x7F | 0x80)

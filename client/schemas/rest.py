@@ -1,7 +1,7 @@
-"""Asks a schema registry over Confluent's REST API: `SchemaRegistry("http://localhost:8081")`.
+"""A client for a schema registry with Confluent's REST API: `SchemaRegistry("http://localhost:8081")`.
 
 Nothing is kept in memory here, and there is no connection between two calls. So it needs no `async with`, and several
-threads may use the same one. `blocking` has the same calls for code without trio.
+threads may use the same instance. `blocking` has the same calls for code without trio.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class SchemaRegistry:
         rng: random.Random | None = None,
         **tls: Unpack[RegistryTls],
     ) -> None:
-        """`url`: http://host:port or https://host:port, several separated by commas, of which any that answers is used.
+        """`url`: http://host:port or https://host:port, or several separated by commas. Any that answers is used.
 
         `basic_auth_user_info`: `user:password`. `request_timeout`: seconds for each call, retries included.
         """
@@ -53,7 +53,7 @@ class SchemaRegistry:
     # -- subjects and their versions -----------------------------------------------------------------------------
 
     async def subjects(self, prefix: str = "", *, deleted: bool = False) -> list[str]:
-        """The names of the subjects that begin with `prefix`. `deleted`: also those that are softly deleted."""
+        """The names of the subjects that begin with `prefix`. `deleted`: include soft-deleted subjects."""
         return await self._ask(_texts, "GET", "subjects", subjectPrefix=prefix, deleted=deleted)
 
     async def versions(self, subject: str, *, deleted: bool = False) -> list[int]:
@@ -63,7 +63,7 @@ class SchemaRegistry:
     async def version(
         self, subject: str, version: Version = "latest", *, deleted: bool = False, compiled: bool = False
     ) -> SchemaVersion:
-        """A version of a subject. `compiled`: a schema of Protobuf as the compiled file, in base64."""
+        """A version of a subject. `compiled`: return a Protobuf schema as the compiled file, in base64."""
         query = {"deleted": deleted, "format": "serialized" if compiled else ""}
         return await self._ask(SchemaVersion.read, "GET", "subjects", subject, "versions", version, **query)
 
@@ -88,7 +88,7 @@ class SchemaRegistry:
         return await self._ask(_numbers, "GET", "subjects", subject, "versions", version, "referencedby")
 
     async def register(self, subject: str, schema: Schema, *, normalize: bool = False) -> int:
-        """Make a schema the next version of a subject, unless it has the schema already. Returns the schema's id."""
+        """Register a schema as a subject's next version, unless the subject already has it. Returns the schema's id."""
         return await self._ask(
             lambda found: int(found["id"]),
             "POST",
@@ -116,7 +116,7 @@ class SchemaRegistry:
     async def check(
         self, subject: str, schema: Schema, *, version: Version | Literal["all"] = "all", normalize: bool = False
     ) -> Compatibility:
-        """Whether a schema may follow a version, or all those that count at the subject's level."""
+        """Check a schema's compatibility with one version, or with all versions that the subject's level covers."""
         path = ("compatibility", "subjects", subject, "versions", *(() if version == "all" else (version,)))
         return await self._ask(
             Compatibility.read, "POST", *path, body=schema.as_json(), normalize=normalize, verbose=True
@@ -133,13 +133,14 @@ class SchemaRegistry:
     # -- settings ------------------------------------------------------------------------------------------------
 
     async def config(self, subject: str = "", *, in_effect: bool = False) -> dict[str, Any]:
-        """The settings of a subject, or of all. `compatibilityLevel` is among them. `in_effect`: if the subject has
-        none of its own, return those that hold for it instead of an error.
+        """The settings of a subject, or the global settings, including `compatibilityLevel`.
+
+        `in_effect`: if the subject has no settings of its own, return the inherited ones instead of an error.
         """
         return await self._ask(dict, "GET", "config", subject, defaultToGlobal=in_effect)
 
     async def set_config(self, changes: Mapping[str, Any], subject: str = "") -> dict[str, Any]:
-        """Change settings of a subject, or of all, for example `{"compatibility": "FULL"}`. Returns them."""
+        """Change a subject's settings or the global ones, for example `{"compatibility": "FULL"}`. Returns them."""
         return await self._ask(dict, "PUT", "config", subject, body=changes)
 
     async def delete_config(self, subject: str = "") -> dict[str, Any]:
@@ -147,11 +148,11 @@ class SchemaRegistry:
         return await self._ask(dict, "DELETE", "config", subject)
 
     async def mode(self, subject: str = "", *, in_effect: bool = False) -> str:
-        """The mode of a subject, or of all, for example READWRITE."""
+        """A subject's mode or the global mode, for example READWRITE."""
         return await self._ask(_mode, "GET", "mode", subject, defaultToGlobal=in_effect)
 
     async def set_mode(self, mode: str, subject: str = "", *, force: bool = False) -> str:
-        """Change the mode of a subject, or of all."""
+        """Change a subject's mode or the global mode."""
         return await self._ask(_mode, "PUT", "mode", subject, body={"mode": mode}, force=force)
 
     async def delete_mode(self, subject: str) -> str:

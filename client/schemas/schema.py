@@ -30,11 +30,11 @@ class Schema:
     metadata: Mapping[str, Any] | None = field(default=None, hash=False)
     rule_set: Mapping[str, Any] | None = field(default=None, hash=False)
     guid: str | None = field(default=None, compare=False)
-    """Its id in every registry, if the registry has told it."""
+    """The id that the schema has in every registry, if this registry reported it."""
 
     @classmethod
     def read(cls, found: Mapping[str, Any]) -> Schema:
-        """From the registry's JSON. KeyError or TypeError if that is none."""
+        """Build a schema from the registry's JSON. Raises KeyError or TypeError if the JSON is not a schema."""
         references = [
             Reference(str(each["name"]), str(each["subject"]), int(each["version"]))
             for each in found.get("references") or ()
@@ -49,7 +49,7 @@ class Schema:
         )
 
     def as_json(self) -> dict[str, Any]:
-        """For the registry."""
+        """The JSON to send to the registry."""
         references = [{"name": each.name, "subject": each.subject, "version": each.version} for each in self.references]
         optional = {"references": references, "metadata": self.metadata, "ruleSet": self.rule_set}
         return {
@@ -61,7 +61,7 @@ class Schema:
 
 @dataclass(frozen=True, slots=True)
 class WithReferences:
-    """A schema, and all those that it needs by the names that it has for them, each behind those that it needs."""
+    """A schema and all the schemas that it references, by reference name. Each comes after its own dependencies."""
 
     schema: Schema
     references: Mapping[str, Schema] = field(default_factory=dict)
@@ -84,7 +84,7 @@ class SchemaVersion:
 
 @dataclass(frozen=True, slots=True)
 class Compatibility:
-    """Whether a schema may follow those that a subject has. If not, `reasons` may say why."""
+    """Whether a schema is compatible with a subject's versions. If not, `reasons` may say why."""
 
     is_compatible: bool
     reasons: tuple[str, ...] = ()

@@ -31,7 +31,7 @@ Strategy: TypeAlias = Literal["topic", "record", "topic_record"]
 
 
 class SchemaSerializer(TopicSerializer[T], Generic[T]):
-    """Writes with a schema of any format. The serializers for one format can also make it of a type."""
+    """Writes with a schema of any format. The format-specific serializers can also derive the schema from a type."""
 
     format: ClassVar[str | None] = None
 
@@ -51,9 +51,9 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
 
         registry: the registry, or its address.
         type: a dataclass or a TypedDict. Without one, values are dicts.
-        schema: by default, it follows from the type.
+        schema: by default, it is derived from the type.
         auto_register_schemas: register the schema if the subject does not have it. On by default. If off, it must be
-            there.
+            registered already.
         use_latest_version: write with the subject's latest schema. Turns off `auto_register_schemas`.
         normalize_schemas: let the registry bring schemas into a normal form, so that it finds equal ones.
         subject_name_strategy: the subject is "topic" (orders-value), "record" (the schema's own name) or "topic_record"
@@ -96,7 +96,7 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
     async def _look_up(self, topic: str, is_key: bool) -> None:
         """Raises ClientError."""
         own = await self._own()
-        # Only the registry can compile the text of a schema of Protobuf.
+        # Only the registry can compile the text of a Protobuf schema.
         is_text = self._type is None and own is not None and own.schema.type == "PROTOBUF"
         format = None if own is None or is_text else self._format(own)
         subject = self._subject(topic, is_key, None if format is None else format.name)

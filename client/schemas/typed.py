@@ -73,7 +73,7 @@ def fields_of(record: Any) -> Iterator[Field]:
         raise ConfigurationError(f"{record.__name__}: {error}; the types of its fields must be global names") from None
     if is_typeddict(record):
         for name, hint in hints.items():
-            told = get_origin(hint)  # because __required_keys__ does not know it where annotations are text
+            told = get_origin(hint)  # __required_keys__ misses this when annotations are strings
             is_required = told is Required or (told is not NotRequired and name in record.__required_keys__)
             yield Field(name, get_args(hint)[0] if told in (NotRequired, Required) else hint, is_required, MISSING)
         return
@@ -98,7 +98,7 @@ def parts_of(hint: Any) -> tuple[Any, tuple[Any, ...]]:
 def no_place(hint: Any) -> ConfigurationError:
     """For a type that no schema can describe."""
     name = getattr(hint, "__name__", None) or str(hint)
-    return ConfigurationError(f"{name} has no place in a schema; dataclasses, list[...] and dict[str, ...] have one")
+    return ConfigurationError(f"{name} cannot be used in a schema; dataclasses, list[...] and dict[str, ...] can")
 
 
 def symbols_of(enum: type[Enum]) -> dict[Enum, str]:
@@ -116,7 +116,7 @@ def plain_default(default: Any) -> Any:
 
 
 class Shape(NamedTuple):
-    """How a value becomes plain, and how a plain one comes back. None: it stays as it is."""
+    """How to convert a value to plain data and back. None means no conversion."""
 
     out: Convert | None = None
     back: Convert | None = None
@@ -161,7 +161,7 @@ class Shapes:
             return (
                 known if known is not None else Shape(partial(self._later, record, 0), partial(self._later, record, 1))
             )
-        self._records[record] = None  # until its fields, which may refer to it, are known
+        self._records[record] = None  # a placeholder, because its fields may refer back to it
         shapes = {field.name: self.of(field.hint) for field in fields_of(record)}
         outs, backs = ({name: shape[way] for name, shape in shapes.items()} for way in (0, 1))
         if not is_typeddict(record):
@@ -196,7 +196,7 @@ class Shapes:
 
 
 def _around(convert: Callable[[Convert, Any], Any], shape: Shape) -> Shape:
-    """The shape of something with parts of another shape."""
+    """The shape of a container whose items have another shape."""
     out, back = (None if part is None else partial(convert, part) for part in shape)
     return Shape(out, back)
 

@@ -1,6 +1,6 @@
-"""Finds and registers artifacts by asking Confluent's API, so both APIs decide and permit the same.
+"""Finds and registers artifacts through Confluent's API, so both APIs share their decisions and permissions.
 
-An artifact is a subject. Its group stands before its name, as where Apicurio's registry imitates Confluent's:
+An artifact is a subject. Its group is a prefix of its name, as in Apicurio's own Confluent-compatible API:
 
 group default, artifact orders-value    the subject orders-value
 group shop, artifact orders-value       the subject shop:orders-value
@@ -23,11 +23,11 @@ LATEST: Final = "latest"
 _LATEST_BRANCH: Final = "branch=latest"
 _MOST_VERSIONS: Final = 100
 _MOST_LOOKUPS: Final = 10
-"""Each parses the schema anew."""
+"""Each lookup parses the schema again."""
 
 
 class Artifacts:
-    """Asks for one request. Its answers are Confluent's."""
+    """Makes the calls for one request. Results are in the format of Confluent's API."""
 
     def __init__(self, api: Api, call: Call) -> None:
         self._api: Final = api
@@ -43,8 +43,9 @@ class Artifacts:
         return await self._ask("GET", "subjects", subject_of(group, artifact), "versions", number)
 
     async def find(self, group: str, artifact: str, text: str) -> Json | None:
-        """The version with this text. Clients do not say what the text refers to. So this tries what the versions refer
-        to, latest first.
+        """The version with this text.
+
+        Clients do not send the text's references, so this tries the references of each version, latest first.
         """
         subject = subject_of(group, artifact)
         check_context(subject)
@@ -75,14 +76,14 @@ class Artifacts:
         return await self._ask("POST", "subjects", subject, "versions", body=body)
 
     async def _first_version(self, subject: str) -> int:
-        """The number with which only one of several clients can create the artifact."""
+        """The version number to register with, so that only one of several clients can create the artifact."""
         if await self._find("GET", "subjects", subject, "versions"):
             raise RegistryError(409, f"the artifact {subject} exists")
         deleted = await self._find("GET", "subjects", subject, "versions", deletedOnly="true")
         return int(deleted[-1]) + 1 if deleted else 1
 
     async def _ask(self, method: str, *path: str, body: Json = None, **query: str) -> Json:
-        query.setdefault("normalize", self._call.text("canonical"))  # both let schemas differ in form
+        query.setdefault("normalize", self._call.text("canonical"))  # both ignore differences in formatting
         lists = {name: [value] for name, value in query.items()}
         return await self._api.answer(Call(method, path, lists, body, self._call.rights))
 
@@ -107,7 +108,7 @@ def check_context(subject: str) -> None:
 
 
 def shown_references(found: Json) -> list[dict[str, Json]]:
-    """What a schema refers to, as Apicurio's API has it."""
+    """A schema's references, in the format of Apicurio's API."""
     owner = Subject.read(found.get("subject", ""))
     return [_shown_reference(str(owner.beside(each["subject"])), each) for each in found.get("references", ())]
 
@@ -120,7 +121,7 @@ def _shown_reference(subject: str, reference: Json) -> dict[str, Json]:
 
 
 def read_references(found: Json) -> list[dict[str, Json]]:
-    """The references in a request, as Confluent's API has them, and in order: serializers have them in a set."""
+    """A request's references in the format of Confluent's API. Sorted, because serializers keep them in a set."""
     if not isinstance(found or [], list):
         raise RegistryError(400, "references must be a list")
     read = []

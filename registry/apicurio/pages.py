@@ -1,7 +1,7 @@
 """Answers the requests of Apicurio's serializers, in versions 2 and 3 of its API. `artifacts` finds and registers.
 
 POST /apis/registry/v3/groups/default/artifacts     registers a schema
-GET  /apis/registry/v3/ids/contentIds/1             has its text
+GET  /apis/registry/v3/ids/contentIds/1             returns its text
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from barnabas.server.http import Answer, HttpRequest
 
 Json = Any
 ROOT: Final = ["apis", "registry"]
-"""The paths of these requests begin so."""
+"""The path prefix of these requests."""
 _PRESERVE: Final = "PRESERVE"
 _FAIL: Final = "FAIL"
 _IF_EXISTS: Final = {
@@ -42,11 +42,11 @@ _NAMES: Final = {
     409: "RuleViolationException",
     422: "UnprocessableSchemaException",
 }
-"""What clients call errors."""
+"""The error names that clients know."""
 
 
 async def answer(api: Api, call: Call, request: HttpRequest) -> Answer:
-    """`call` is the request with its body as it came."""
+    """`call` is the request with its body unparsed."""
     try:
         return await _Pages(api, call, request).answer()
     except RegistryError as error:
@@ -92,12 +92,12 @@ class _Pages:
     def _content(self, found: Json) -> Answer:
         is_whole = self._call.flag("dereference") or self._call.text("references", _PRESERVE) != _PRESERVE
         if is_whole and found.get("references"):
-            raise RegistryError(400, "this registry does not write a schema and those that it refers to as one")
+            raise RegistryError(400, "this registry cannot inline a schema's references")
         kind = "application/x-protobuf" if found["schemaType"] == "PROTOBUF" else "application/json"
         return Answer(200, kind, found["schema"].encode("utf-8", "replace"))
 
     def _metadata(self, group: str, artifact: str, found: Json) -> dict[str, Json]:
-        """A version without who made it and when: this registry does not know."""
+        """A version's metadata. It has no author or creation time, because this registry does not know them."""
         check_context(found.get("subject", ""))
         names = ("id", "type") if self._version == "v2" else ("artifactId", "artifactType")
         return {
@@ -128,7 +128,7 @@ class _Pages:
         return _json({"artifact": {key: version[key] for key in _OF_ARTIFACT}, "version": version})
 
     async def _create_in_2(self, group: str) -> Answer:
-        """Headers say what it is. The body is the schema, or JSON with the schema and its references."""
+        """Create an artifact that the headers describe. The body is the schema, or JSON with it and its references."""
         given = {name: self._request.header(f"X-Registry-{name}") for name in ("ArtifactId", "ArtifactType")}
         schema = {**self._content_in_2(), "schemaType": read_text(given, "ArtifactType")}
         version = self._request.header("X-Registry-Version")
@@ -166,7 +166,7 @@ def _text(body: bytes) -> str:
     try:
         return body.decode()
     except UnicodeDecodeError:
-        raise RegistryError(400, "the body is no UTF-8") from None
+        raise RegistryError(400, "the body is not UTF-8") from None
 
 
 def _json(found: Json, status: int = 200) -> Answer:

@@ -1,6 +1,6 @@
 r"""Corrects the Protobuf files that Apicurio's serializer sends.
 
-It writes them with the library Wire. Protobuf's own compiler refuses what stands on the left:
+It writes them with the Wire library. Protobuf's own compiler rejects the forms on the left:
 
 repeated .shop.Order.PricesEntry prices = 3;    map<string, double> prices = 3;
 option php_namespace = "Shop\Orders";           option php_namespace = "Shop\\Orders";
@@ -33,7 +33,7 @@ def valid(text: str) -> str:
 
 def _with_last_number() -> Callable[[re.Match[str]], str]:
     kinds: dict[int, str] = {}
-    """What the types around a line are, by how far they are indented."""
+    """The kinds of the types that enclose a line, by their indentation."""
 
     def replace(found: re.Match[str]) -> str:
         indent, kind, first, last = found.groups()
@@ -47,7 +47,7 @@ def _with_last_number() -> Callable[[re.Match[str]], str]:
 
 
 def _with_maps(text: str) -> str:
-    """Writes maps as such, not as lists of entries whose message stands beside them."""
+    """Write maps as `map<...>` fields, not as repeated entries with a separate entry message."""
     package = _PACKAGE.findall(text)
     outer: list[str] = []
     maps: dict[str, str] = {}

@@ -1,4 +1,4 @@
-"""Schemas of type AVRO. fastavro checks them; what is stored is the text that Java's library would write."""
+"""Schemas of type AVRO. fastavro checks them. The registry stores the text that Java's library would write."""
 
 from __future__ import annotations
 
@@ -51,14 +51,14 @@ def _read(text: str, checked: dict[str, Any], names: dict[str, AvroType]) -> tup
     except json.JSONDecodeError as error:
         raise ValueError(f"line {error.lineno}, column {error.colno}: {error.msg}") from None
     try:
-        # Wrong defaults are accepted, as by Confluent's registry: many schemas in use have them.
+        # Accept invalid defaults, as Confluent's registry does, because many schemas in use have them.
         parse_schema(raw, checked, _write_hint=False, _ignore_default_error=True)
     except UnknownType as error:
         raise ValueError(f"Undefined name: {error.name}") from None
     except SchemaParseException as error:
         raise ValueError(str(error)) from None
     except (KeyError, TypeError, AttributeError) as error:
-        reason = f"{error} is missing" if isinstance(error, KeyError) else "it is no Avro schema"
+        reason = f"{error} is missing" if isinstance(error, KeyError) else "it is not an Avro schema"
         raise ValueError(reason) from None
     return raw, read_type(raw, names)
 

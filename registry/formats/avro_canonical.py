@@ -19,8 +19,9 @@ _LOGICAL: Final = ("logicalType", "precision", "scale")
 
 
 def canonical(raw: Any, *, known: Collection[str] = (), sorts: bool = False) -> Any:
-    """A schema that was parsed as JSON and checked. `known`: full names of types that others define. `sorts`: other
-    attributes are put in order too.
+    """The canonical form of a schema that was parsed as JSON and validated.
+
+    `known`: the full names of types that other schemas define. `sorts`: also sort the other attributes.
     """
     return _Writer(set(known), sorts).write(raw, "")
 
@@ -85,7 +86,7 @@ class _Writer:
 
 
 def _named(name: str, namespace: str) -> str:
-    """A type as others in this namespace name it."""
+    """The name by which other types in this namespace refer to a type."""
     return name.rpartition(".")[2] if namespace and namespace_of(name) == namespace else name
 
 

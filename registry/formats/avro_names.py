@@ -10,7 +10,7 @@ NAMED: Final = frozenset({"record", "error", "enum", "fixed"})
 
 
 def full_name(name: str, namespace: str) -> str:
-    """The name with its namespace, which is empty for none."""
+    """The name qualified with its namespace. An empty namespace means no namespace."""
     return name if "." in name or not namespace else f"{namespace}.{name}"
 
 
@@ -21,5 +21,5 @@ def name_of(definition: Mapping[str, Any], namespace: str) -> str:
 
 
 def namespace_of(name: str) -> str:
-    """The namespace in which a type of this full name defines others."""
+    """The namespace that types defined inside this type inherit."""
     return name.rpartition(".")[0]

@@ -14,11 +14,11 @@ _PROMOTIONS = {
     "bytes": {"string"},
     "string": {"bytes"},
 }
-"""What a reader's type can also read."""
+"""The other types that each reader type can read."""
 
 
 def differences(reader: AvroType, writer: AvroType, names: tuple[str, str]) -> list[str]:
-    """The reasons why `reader` cannot read what `writer` wrote. `names` says which of the two is new and which old."""
+    """The reasons why `reader` cannot read `writer`'s data. `names` says which of the two is new and which old."""
     return _Comparison(names).compare(reader, writer, "")
 
 
@@ -26,7 +26,7 @@ class _Comparison:
     def __init__(self, names: tuple[str, str]) -> None:
         self._names = names
         self._found: dict[tuple[AvroType, AvroType], list[str]] = {}
-        """By pair of types. A pair inside itself finds nothing new."""
+        """Results by pair of types. A pair that recurs inside itself adds no reasons."""
         self._work = Work()
 
     def compare(self, reader: AvroType, writer: AvroType, path: str) -> list[str]:

@@ -21,7 +21,7 @@ class AvroType:
         self.fields: dict[str, AvroField] = {}
         self.symbols: list[str] = []
         self.default: str | None = None
-        """The symbol that an enum takes for those that it does not know."""
+        """The symbol that an enum uses in place of unknown symbols."""
         self.size = 0
         self.inner: AvroType | None = None
         """The type of an array's items or of a map's values."""
@@ -41,8 +41,9 @@ class AvroField:
 
 
 def read_type(raw: Any, names: dict[str, AvroType], namespace: str = "") -> AvroType:
-    """The type of a schema that was parsed as JSON and checked. `names` has the types that others define, and gets the
-    schema's own.
+    """The type of a schema that was parsed as JSON and checked.
+
+    `names` holds the types that other schemas define. This schema's types are added to it.
     """
     if isinstance(raw, str):
         return AvroType(raw) if raw in PRIMITIVES else _known(full_name(raw, namespace), raw, names)

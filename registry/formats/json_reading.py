@@ -1,9 +1,9 @@
-"""Whether a JSON Schema accepts all that an earlier one accepted, by the rules that Confluent documents.
+"""Whether a JSON Schema accepts everything that an earlier one accepted, by the rules that Confluent documents.
 
-    closed      {"additionalProperties": false}     new properties may come, none may go
-    open        by default                          properties may go; none may come, because old data may already have
-                                                    one of that name and of another type
-    partly      {"additionalProperties": SCHEMA} or "patternProperties": what comes or goes must fit that schema
+    closed      {"additionalProperties": false}     properties may be added, but not removed
+    open        by default                          properties may be removed, but not added, because old data may
+                                                    already use that name with another type
+    partly      {"additionalProperties": SCHEMA} or "patternProperties": added or removed ones must fit that schema
 
 Each reason names its place: `#/properties/price/maximum`.
 """
@@ -21,7 +21,7 @@ from barnabas.registry.work import Work
 
 
 class Reason(NamedTuple):
-    """A change that older data may not survive: its kind, in Confluent's words, and its place below the schema."""
+    """A change that may break older data: its kind, in Confluent's terms, and its path in the schema."""
 
     kind: str
     path: tuple[str, ...] = ()
@@ -51,8 +51,10 @@ def differences(reader: JsonType, writer: JsonType) -> list[Reason]:
 
 
 class _Comparison:
-    """Types may contain themselves. A pair inside itself is taken for compatible at first. If it turns out not to be,
-    everything is compared again with that knowledge.
+    """Compares types, which may contain themselves.
+
+    A pair that recurs inside itself is first assumed to be compatible. If it turns out not to be, everything is
+    compared again with that knowledge.
     """
 
     def __init__(self) -> None:
@@ -63,7 +65,7 @@ class _Comparison:
         self.work: Final = Work()
 
     def is_certain(self) -> bool:
-        """Whether the last comparison stands. Otherwise the next one knows more."""
+        """Whether the last comparison is final. If not, compare again with its findings."""
         wrong = {pair: reasons for pair, reasons in self._found.items() if reasons}
         is_certain = not self._has_assumed or wrong.keys() == self._known.keys()
         self._known, self._found, self._has_assumed = wrong, {}, False
@@ -190,7 +192,7 @@ class _Comparison:
         return reasons
 
     def _compare_rest(self, old: JsonType, new: JsonType, name: str, kind: str) -> list[Reason]:
-        """What holds for all that has no schema of its own."""
+        """Compare the rules for properties or items that have no schema of their own."""
         before, after = (each.child(each.raw.get(name, True)) for each in (old, new))
         if after.kind == "anything" or before.kind == "nothing":
             return []
@@ -310,7 +312,7 @@ def _limit(raw: Any, name: str) -> Any:
 
 
 def _others(object: JsonType, additional: str, unevaluated: str, name: str, work: Work) -> JsonType:
-    """What a property may be that has no schema of its own."""
+    """The type allowed for a property that has no schema of its own."""
     for pattern, schema in object.raw.get("patternProperties", {}).items():
         if work.search(pattern, name):
             return object.child(schema)
@@ -343,7 +345,7 @@ def _is_whole(number: JsonType) -> bool:
 
 
 def _are_bytes(*types: JsonType) -> bool:
-    """Kafka Connect writes decimals as numbers or as texts, and says so."""
+    """Kafka Connect writes decimals as numbers or as strings, and marks them with `connect.type`."""
     return all(each.raw.get("connect.type") == "bytes" for each in types)
 
 
@@ -352,7 +354,7 @@ def _comparable(value: Any) -> str:
 
 
 def _most_pairs(fitting: Sequence[Sequence[int]], work: Work) -> int:
-    """How many rows can have a number of their own among those that fit."""
+    """The size of a maximum matching: how many rows can each get a different number from their `fitting` list."""
     owner: dict[int, int] = {}
 
     def find(row: int, seen: set[int]) -> bool:

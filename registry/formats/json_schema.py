@@ -41,7 +41,7 @@ def parse(schema: Schema, references: Mapping[str, str], normalize: bool) -> Jso
     resources.append((_ROOT, Resource.from_contents(raw, DRAFT7)))
     registry: Registry[Any] = Registry().with_resources(resources)
     type = root_type(raw, _ROOT, registry)
-    differences(type, type)  # follows every reference, so that one that leads nowhere is found now
+    differences(type, type)  # follows every reference, to find broken ones now
     text = json.dumps(raw, ensure_ascii=False, separators=(",", ":"), sort_keys=normalize)
     found = replace(schema, text=text)
     if normalize:

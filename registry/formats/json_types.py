@@ -1,7 +1,7 @@
 """JSON Schema as types that can be compared.
 
 A schema may say several things at once: `{"type": "string", "enum": ["a"]}` is the combination (`allOf`) of a string
-and an enum. Without `type`, the keywords tell: `{"minLength": 1}` is about strings.
+and an enum. Without `type`, the keywords imply it: `{"minLength": 1}` is about strings.
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ from referencing.exceptions import Unresolvable
 
 Raw = Any
 Resolver = Any
-"""referencing's, which has no public name."""
+"""The resolver class of `referencing`, which has no public name."""
 _COMBINATIONS: Final = ("allOf", "anyOf", "oneOf")
 _LONGEST_CHAIN: Final = 100
-"""References that only lead to another one."""
+"""The longest allowed chain of references that only point to another reference."""
 _KEYWORDS: Final[Mapping[str, str]] = {
     "object": "properties required additionalProperties unevaluatedProperties patternProperties propertyNames"
     " dependencies dependentRequired dependentSchemas minProperties maxProperties",
@@ -43,7 +43,7 @@ class JsonType:
 
     @property
     def parts(self) -> list[JsonType]:
-        """Those of a combination."""
+        """The members of a combination."""
         return [part if isinstance(part, JsonType) else self.child(part) for part in self._parts]
 
     @property
@@ -56,10 +56,10 @@ class JsonType:
 
 
 class JsonTypes:
-    """The types in one document. Each schema has one type, so a schema that contains itself has an end."""
+    """The types in one document. Each schema maps to one type object, so recursive schemas stay finite."""
 
     def __init__(self, resolver: Resolver, others: dict[int, JsonTypes]) -> None:
-        """`others`: those of all documents that belong together, by the identity of the document."""
+        """`others`: the types of all related documents, by the identity of the document."""
         self._resolver: Final = resolver
         self._others: Final = others
         self._found: Final[dict[int, JsonType]] = {}

@@ -1,4 +1,4 @@
-"""Parses schemas with those that they refer to, and keeps the latest ones."""
+"""Parses schemas together with their references, and caches the most recent ones."""
 
 from __future__ import annotations
 
@@ -17,21 +17,22 @@ from barnabas.registry.state import State
 from barnabas.registry.subjects import Subject
 
 Parse: TypeAlias = Callable[[Schema, Mapping[str, str], bool], Parsed]
-"""Gets a schema, the texts of those that it refers to by the names that it has for them (needed ones first), and
-whether to bring it into a normal form. Raises ValueError with the reason.
+"""Takes a schema, the texts of its references by name (dependencies first), and whether to normalize it.
+
+Raises ValueError with the reason.
 """
 MODULES: Final[Mapping[str, str]] = {AVRO: "avro", "JSON": "json_schema", "PROTOBUF": "protobuf"}
 _MOST_KEPT: Final = 2_000_000
-"""Characters of parsed schemas. Each takes up to 20 bytes."""
+"""The cache's limit, in characters of schema text. Each character takes up to 20 bytes once parsed."""
 
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """Bounds of a schema. They keep one request from holding up all others."""
+    """Limits on a schema. They keep one request from holding up all others."""
 
     characters: int = 1_000_000
     references: int = 1000
-    """Together with those that the referenced schemas refer to."""
+    """Indirect references count too."""
 
 
 class Library:
@@ -44,7 +45,7 @@ class Library:
         self._characters = 0
 
     def parse(self, state: State, subject: Subject, schema: Schema, *, normalize: bool = False) -> Parsed:
-        """A schema of this subject. RegistryError if it makes no sense."""
+        """Parse a schema of this subject. Raises RegistryError if it is invalid."""
         key = (subject.context, schema, normalize)
         if key in self._parsed:
             self._parsed.move_to_end(key)
@@ -74,10 +75,10 @@ class Library:
             raise too_large(f"(over {self._limits.characters} characters)")
 
     def _texts(self, state: State, subject: Subject, schema: Schema) -> dict[str, str]:
-        """The texts of all schemas that this one needs, each behind those that it needs itself."""
+        """The texts of all schemas that this one references, each after its own dependencies."""
         texts: dict[str, str] = {}
         seen: set[tuple[Subject, int, str]] = set()
-        # A stack instead of calls, because references may go deeper than Python can.
+        # Use a stack, because references may nest deeper than Python's recursion limit.
         waiting = [(subject, reference, False) for reference in reversed(schema.references)]
         while waiting:
             owner, reference, is_ready = waiting.pop()
@@ -102,7 +103,7 @@ def _parsed(schema: Schema, texts: Mapping[str, str], normalize: bool) -> Parsed
     try:
         parse: Parse = import_module(f"barnabas.registry.formats.{MODULES[schema.type]}").parse
         parsed = parse(schema, texts, normalize)
-        parsed.schema.text.encode()  # JSON can name half a character, and no file can hold that
+        parsed.schema.text.encode()  # JSON can express a lone surrogate, but no file can hold one
         return parsed
     except ImportError as error:
         reason = f"this registry cannot read schemas of type {schema.type}: {error}. Install barnabas[registry]"

@@ -29,7 +29,7 @@ from barnabas.registry.records import Schema
 _ROOT: Final = "barnabas.registry.root.proto"
 _MOST_ERRORS: Final = 20
 _OWN_LOG: Final = re.compile(r"WARNING: All log messages before|[IWEF]\d{4} ")
-"""Lines in which protoc's libraries tell of themselves."""
+"""Matches the log lines of protoc's own libraries."""
 _WELL_KNOWN: Final = str(Path(grpc_tools.__file__).parent / "_proto")
 
 
@@ -57,7 +57,7 @@ def parse(schema: Schema, references: Mapping[str, str], normalize: bool) -> Pro
     given = _text(schema.text)
     files = compile({**texts, _ROOT: given})
     canonical = file_text(files.file)
-    # What the text cannot say, such as options that other files define, must not be lost.
+    # Keep the given text if the canonical one would lose something, such as options that other files define.
     text = canonical if _is_same(files.file, compile({**texts, _ROOT: canonical}).file) else given
     found = replace(schema, text=text)
     if normalize:
@@ -80,12 +80,12 @@ def _text(given: str) -> str:
 
 
 def _compile(texts: Mapping[str, str], protoc: Callable[[list[str], IO[bytes]], int]) -> Files:
-    """ValueError with the line and the reason if the last text makes no sense."""
+    """Raises ValueError with the line and the reason if the last text is invalid."""
     with TemporaryDirectory(prefix="barnabas-") as directory, TemporaryFile() as errors:
         for name, text in texts.items():
             path = PurePosixPath(name)
             if path.is_absolute() or ".." in path.parts or not path.name or "\0" in name:
-                raise ValueError(f"{name!r} is no name of a file that can be imported")
+                raise ValueError(f"{name!r} is not a valid name for an imported file")
             file = Path(directory, path)
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_text(text, encoding="utf-8")
@@ -106,14 +106,14 @@ def _protoc_here(arguments: list[str], errors: IO[bytes]) -> int:
 
 
 def _protoc_apart(arguments: list[str], errors: IO[bytes]) -> int:
-    """In a process of its own. In this one no other thread could work meanwhile, and its log would go to `errors`."""
+    """Run protoc in a separate process. In ours it would block all other threads, and our log would go to `errors`."""
     command = [sys.executable, "-P", "-m", "grpc_tools.protoc", *arguments]
     return subprocess.run(command, stdin=subprocess.DEVNULL, stderr=errors, check=False).returncode
 
 
 @contextmanager
 def _errors_go_to(file: IO[bytes]) -> Iterator[None]:
-    """protoc writes its errors to descriptor 2, so that leads to this file for the milliseconds that it works."""
+    """protoc writes its errors to descriptor 2, so redirect that to this file for the milliseconds that it runs."""
     sys.stderr.flush()
     kept = os.dup(2)
     os.dup2(file.fileno(), 2)

@@ -1,7 +1,8 @@
 """Whether data written with one Protobuf schema can be read with another, by the rules that Confluent documents.
 
-Fields are compared by number, wherever they stand. Their types may change within a group that is written alike, such as
-`int32`, `int64`, `bool` and enums. Each reason names its place: `#/Order/3` is field 3 of the message Order.
+Fields are compared by number, regardless of their position. Their types may change within a group that has the same
+encoding, such as `int32`, `int64`, `bool` and enums. Each reason names its place: `#/Order/3` is field 3 of the message
+Order.
 """
 
 from __future__ import annotations
@@ -31,14 +32,14 @@ _REQUIRED: Final = FieldDescriptorProto.LABEL_REQUIRED
 
 
 class Reason(NamedTuple):
-    """A change that older data may not survive: its kind, in Confluent's words, and its place."""
+    """A change that may break older data: its kind, in Confluent's terms, and its path."""
 
     kind: str
     path: tuple[str, ...]
 
 
 class Files:
-    """A file with all that it imports."""
+    """A file with all its imports."""
 
     def __init__(self, file: FileDescriptorProto, imported: Iterable[FileDescriptorProto]) -> None:
         self.file: Final = file
@@ -55,7 +56,7 @@ class Files:
 
 
 def differences(reader: Files, writer: Files) -> list[Reason]:
-    """The reasons why `reader` cannot read what was written with `writer`."""
+    """The reasons why `reader` cannot read data written with `writer`."""
     reasons = [] if reader.file.package == writer.file.package else [Reason("PACKAGE_CHANGED", ())]
     return reasons + _Comparison(writer, reader).compare_types(writer.file.message_type, reader.file.message_type, ())
 
@@ -66,7 +67,7 @@ class _Comparison:
         self._new = new
         self._open: set[tuple[int, int]] = set()
         self._own: Final = {id(message) for message in _with_nested(old.file.message_type)}
-        """The old file's own messages. They are compared once, where they stand."""
+        """The old file's own messages. They are compared once, where they are defined."""
         self._work: Final = Work()
 
     def compare_types(
@@ -132,7 +133,7 @@ def _with_nested(messages: Iterable[DescriptorProto]) -> Iterator[DescriptorProt
 
 
 def _compare_oneofs(old: DescriptorProto, new: DescriptorProto, path: tuple[str, ...]) -> list[Reason]:
-    """Fields that could stand side by side must not exclude each other now, and no choice may go alone."""
+    """Fields that could be set together must not end up in one oneof. A oneof may be removed only as a whole."""
     was, now = _oneofs(old), _oneofs(new)
     numbers, before = {field.number for field in new.field}, {field.number for field in old.field}
     reasons: list[Reason] = []
@@ -150,7 +151,7 @@ def _compare_oneofs(old: DescriptorProto, new: DescriptorProto, path: tuple[str,
 
 
 def _oneofs(message: DescriptorProto) -> dict[int, str]:
-    """The name of the choice that each field belongs to."""
+    """The name of the oneof that each field belongs to."""
     return {
         field.number: message.oneof_decl[field.oneof_index].name
         for field in message.field

@@ -1,6 +1,7 @@
 """Writes a Protobuf file as `.proto` text, laid out as Confluent's registry stores it.
 
-Clients may send the compiled form of a file instead of its text. So that both get one id, both become this text.
+Clients may send the compiled form of a file instead of its text. Both forms are converted to this text, so that they
+get the same id.
 """
 
 from __future__ import annotations
@@ -119,7 +120,7 @@ def _service(service: ServiceDescriptorProto) -> Iterator[str]:
 
 
 def _reserved(ranges: Sequence[Any], names: Sequence[str], last: int, beyond: int) -> Iterator[str]:
-    """`beyond`: by how much the end of a range lies behind its last number."""
+    """`beyond`: how far the end of a range is past its last number."""
     yield from (f"  reserved {_range(each.start, each.end - beyond, last - beyond)};" for each in ranges)
     if names:
         yield f"  reserved {', '.join(json.dumps(name) for name in names)};"
