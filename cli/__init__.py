@@ -1,1 +1,3 @@
-"""The `barnabas` command: one file a noun. Sits on top of everything but `testing`; nobody else imports it."""
+"""The `barnabas` command, with one file for each noun. It sits above every package but `testing`, and none of those
+packages imports it.
+"""

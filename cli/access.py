@@ -2,7 +2,7 @@
 
 A profile is a table of `~/.config/barnabas/config.toml` (or under XDG_CONFIG_HOME):
 
-    profile = "local"                      the one for commands that name none
+    profile = "local"                      used when a command names no profile
 
     [profiles.local]
     bootstrap = "127.0.0.1:9092"
@@ -11,9 +11,9 @@ A profile is a table of `~/.config/barnabas/config.toml` (or under XDG_CONFIG_HO
     [profiles.production]
     command-config = "production.properties"
 
-The cluster is that of the first of these which is there: --bootstrap, bootstrap.servers of --command-config, --profile,
-BARNABAS_BOOTSTRAP, BARNABAS_PROFILE, the file's `profile`, 127.0.0.1:9092. A profile that was not asked for by the
-command has no say over a cluster that it does not name.
+The first of these that is set chooses the cluster: --bootstrap, bootstrap.servers of --command-config, --profile,
+BARNABAS_BOOTSTRAP, BARNABAS_PROFILE, the file's `profile`, 127.0.0.1:9092. A profile that the command did not ask for
+applies only to the cluster that the profile names.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ class Access:
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The parts of an Access that one source sets. None if it does not."""
+    """The parts of an Access that one source sets. A part that it does not set is None."""
 
     bootstrap: str | None = None
     timeout: float | None = None
@@ -73,7 +73,7 @@ class Settings:
     registry: Mapping[str, str] | None = None
 
     def over(self, other: Settings) -> Settings:
-        """This one, and the other for what it does not say."""
+        """These settings, with the missing ones taken from `other`."""
         return Settings(
             self.bootstrap if self.bootstrap is not None else other.bootstrap,
             self.timeout if self.timeout is not None else other.timeout,
@@ -94,7 +94,7 @@ class Asked:
 
 
 def resolve(asked: Asked, environment: Mapping[str, str] | None = None) -> Access:
-    """The access that was asked for. UsageError for a file or profile that cannot be used."""
+    """Resolve the options to an Access. Raises UsageError if a file or profile cannot be used."""
     env = os.environ if environment is None else environment
     found = Settings(asked.bootstrap, asked.timeout)
     if asked.command_config is not None:
@@ -113,7 +113,7 @@ def resolve(asked: Asked, environment: Mapping[str, str] | None = None) -> Acces
 
 
 def profile_names(environment: Mapping[str, str] | None = None) -> list[str]:
-    """The profiles that there are. UsageError for a file that cannot be read."""
+    """The names of all profiles. Raises UsageError if the file cannot be read."""
     return list(_Profiles.read(os.environ if environment is None else environment).tables)
 
 
@@ -130,7 +130,7 @@ def _unasked(env: Mapping[str, str]) -> Settings:
 
 @dataclass(frozen=True, slots=True)
 class _Profiles:
-    """The content of the file of profiles, which may be missing."""
+    """The content of the profiles file, which may be missing."""
 
     path: Path
     default: str | None = None
@@ -184,17 +184,16 @@ def _check_names(path: Path, table: Mapping[str, Any], known: tuple[str, ...]) -
         if name not in known:
             near = get_close_matches(name, known, 1)
             hint = f"; did you mean {near[0]}?" if near else f"; there are {', '.join(known)}"
-            raise UsageError(f"{path}: nothing is called {name} here{hint}")
+            raise UsageError(f"{path}: unknown setting {name}{hint}")
 
 
 # -- Kafka's properties files ------------------------------------------------------------------------------------
 
 
 def read_client_properties(path: Path) -> Settings:
-    """The access to a cluster that a properties file of Kafka's clients describes.
+    """The access to a cluster that a Kafka client properties file describes.
 
-    Its names for producers, consumers and others are none of ours and left alone, but nothing of security is: see
-    `security_properties`.
+    Settings for producers, consumers and the like are ignored. Security settings never are: see `security_properties`.
     """
     from barnabas.server.properties import read_properties
 
@@ -216,7 +215,7 @@ def read_client_properties(path: Path) -> Settings:
 
 
 def _resolved(path: Path, values: Mapping[str, str]) -> Mapping[str, str]:
-    """With the values that `config.providers` has."""
+    """The same values, with references to `config.providers` resolved."""
     if not values.get("config.providers"):
         return values
     from barnabas.server.config_providers import ConfigProviders

@@ -39,10 +39,10 @@ TransactionalIds = Annotated[list[str] | None, typer.Option("--transactional-id"
 OnCluster = Annotated[bool, typer.Option("--cluster", help="The cluster as a whole.")]
 Tokens = Annotated[list[str] | None, typer.Option("--delegation-token", metavar="ID")]
 Users = Annotated[list[str] | None, typer.Option("--user", metavar="USER", help="Delegation tokens of this user.")]
-Prefix = Annotated[bool, typer.Option("--prefix", help="Names stand for all that begin with them.")]
+Prefix = Annotated[bool, typer.Option("--prefix", help="Treat the names as prefixes.")]
 Hosts = Annotated[list[str] | None, typer.Option("--from", metavar="HOST", help="An address, or a range: 10.0.0.0/8.")]
-AsProducer = Annotated[bool, typer.Option("--producer", help="What a producer needs for --topic.")]
-AsConsumer = Annotated[bool, typer.Option("--consumer", help="What a consumer needs for --topic and --group.")]
+AsProducer = Annotated[bool, typer.Option("--producer", help="Everything a producer needs for --topic.")]
+AsConsumer = Annotated[bool, typer.Option("--consumer", help="Everything a consumer needs for --topic and --group.")]
 
 
 @app.command()
@@ -63,7 +63,7 @@ def allow(
     *,
     access: Access,
 ) -> None:
-    """Allow a user operations on topics, groups and other resources."""
+    """Allow a user to perform operations on topics, groups and other resources."""
     resources = _resources(topic, group, transactional_id, delegation_token, of_user, cluster=cluster)
     choice = _choice(resources, operations, host, prefix=prefix, producer=producer, consumer=consumer)
     _create(access, choice.acls(principal_of(user), AclPermission.ALLOW), as_json=as_json)
@@ -85,7 +85,7 @@ def deny(
     *,
     access: Access,
 ) -> None:
-    """Deny a user operations, whatever is allowed elsewhere."""
+    """Deny a user these operations, even if another ACL allows them."""
     resources = _resources(topic, group, transactional_id, delegation_token, of_user, cluster=cluster)
     choice = _choice(resources, operations, host, prefix=prefix)
     _create(access, choice.acls(principal_of(user), AclPermission.DENY), as_json=as_json)
@@ -102,7 +102,7 @@ def list_(
     *,
     access: Access,
 ) -> None:
-    """Show permissions: all, those of a user, or those that concern a topic or another resource."""
+    """Show permissions: all of them, or only those for a user, a topic or another resource."""
     resources = _resources(topic, group, transactional_id, None, None, cluster=cluster)
     choice = Choice(resources, (), AclPattern.MATCH)
     found = with_admin(access, lambda admin: _find(admin, choice, user))
@@ -132,7 +132,7 @@ def remove(
     *,
     access: Access,
 ) -> None:
-    """Remove permissions and denials of a user: all, or those that the options name."""
+    """Remove a user's permissions and denials: all of them, or those that the options name."""
     resources = _resources(topic, group, transactional_id, delegation_token, of_user, cluster=cluster)
     choice = _choice(resources, operations, host, prefix=prefix, producer=producer, consumer=consumer)
     if (producer or consumer) and not resources:
@@ -201,7 +201,7 @@ def check(
 
 @dataclass(frozen=True, slots=True)
 class _Rules:
-    """The rules of a cluster as its brokers have them. `authorizer` is None if nothing is checked."""
+    """The cluster's rules, as its brokers see them. `authorizer` is None if nothing is checked."""
 
     authorizer: Authorizer | None
     acls: AclsImage
@@ -280,7 +280,7 @@ def _row(acl: Acl) -> list[str]:
 
 
 def _as_json(acl: Acl) -> dict[str, Any]:
-    """`prefix`: the name stands for all that begin with it."""
+    """`prefix` is true if the ACL applies to every name that begins with this one."""
     return {
         "user": acl.principal,
         "permission": text_of(acl.permission),

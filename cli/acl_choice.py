@@ -1,4 +1,4 @@
-"""Translates the arguments of `barnabas acl` to ACLs. `--producer` and `--consumer` are those of `kafka-acls`."""
+"""Translates the arguments of `barnabas acl` to ACLs. `--producer` and `--consumer` work as in `kafka-acls`."""
 
 from __future__ import annotations
 
@@ -54,16 +54,16 @@ def principal_of(text: str) -> str:
 
 
 def operation_of(text: str) -> AclOperation:
-    """The operation that people call `read` or `describe-configs`."""
+    """Parse an operation name such as `read` or `describe-configs`."""
     possible = {text_of(each): each for each in AclOperation if each > AclOperation.ANY}
     found = possible.get(text.lower().replace("_", "-"))
     if found is None:
-        raise UsageError(f"{text} is no operation; they are {', '.join(possible)}")
+        raise UsageError(f"{text} is not an operation; choose from {', '.join(possible)}")
     return found
 
 
 def is_address(host: str) -> bool:
-    """Whether a client can come from there. Brokers know clients by their addresses, and ask nobody for names."""
+    """Whether a client can connect from this host. Brokers know clients by address and do not resolve names."""
     try:
         ipaddress.ip_network(host, strict=False)
     except ValueError:
@@ -72,7 +72,7 @@ def is_address(host: str) -> bool:
 
 
 def without_effect(acl: Acl) -> str | None:
-    """Why an ACL that brokers accept will never count. None if it may."""
+    """The reason why an ACL that brokers accept will never apply, or None if it can apply."""
     operations = OPERATIONS[acl.resource]
     if acl.operation not in operations | {AclOperation.ALL}:
         names = ", ".join(text_of(each) for each in sorted(operations))
@@ -80,7 +80,7 @@ def without_effect(acl: Acl) -> str | None:
     if not is_address(acl.host):
         return f"clients come from addresses, and not from a name such as {acl.host}"
     if acl.resource == AclResource.TOPIC and acl.name != ANYTHING and reason_invalid(acl.name) is not None:
-        return f"no topic can have the name {acl.name}; --prefix stands for all that begin with a name"
+        return f"no topic can have the name {acl.name}; use --prefix to match all names that begin with it"
     return None
 
 
@@ -114,7 +114,7 @@ class Choice:
         ]
 
     def filters(self, principal: str | None, permission: AclPermission) -> Iterator[AclFilter]:
-        """Finds the ACLs that a command means, if it names only a part of what they have."""
+        """Filters for the ACLs that a command means. The command may name only some of an ACL's fields."""
         for resource, name in self.resources or ((AclResource.ANY, None),):
             for operation in dict.fromkeys(self._operations_on(resource)) or (AclOperation.ANY,):
                 for host in self.hosts or (None,):

@@ -1,8 +1,8 @@
-"""A node of both roles (`process.roles=broker,controller`): a controller and a broker in one process.
+"""A node with both roles (`process.roles=broker,controller`): a controller and a broker in one process.
 
 As in Apache Kafka, they have one id, one set of log directories and one metadata log: the broker follows the quorum
 through its own controller. The controller starts first and stops last, because the broker needs it for its own stop. If
-one of them fails, both end.
+one of them fails, both stop.
 """
 
 from __future__ import annotations
@@ -37,10 +37,10 @@ async def run_both_roles(
     metrics: Metrics | None = None,
     task_status: trio.TaskStatus[BrokerHandle] = trio.TASK_STATUS_IGNORED,
 ) -> None:
-    """Run both until `stop` is requested, or for ever. `task_status` gets the broker's handle once all listeners are
+    """Run both until `stop` is requested, or forever. `task_status` gets the broker's handle once all listeners are
     bound.
 
-    Raises SettingsError or NodeFailure if one of them cannot start or cannot go on.
+    Raises SettingsError or NodeFailure if one of them cannot start or cannot continue.
     """
     environment, metrics = environment or Environment(), metrics or Metrics()
     parts = parts_of(settings)
@@ -73,7 +73,7 @@ class _Controller:
 
     @asynccontextmanager
     async def running(self, directories: LogDirectories) -> AsyncIterator[Quorum]:
-        """Run the controller on the broker's directories as long as this is entered."""
+        """Run the controller on the broker's directories for the duration of the `with` block."""
         owner = MetaProperties(directories.cluster_id, self._settings.int("node.id"), directories.metadata_directory_id)
         run = partial(run_controller, self._settings, environment=self._environment, metrics=self._metrics)
         stop = StopRequest()

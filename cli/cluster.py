@@ -47,17 +47,21 @@ def describe(as_json: AsJson = False, *, access: Access) -> None:
 def elect_leaders(
     topic: Annotated[
         list[str] | None,
-        typer.Option("--topic", metavar="TOPIC[:PARTITION,...]", help="Only these. Can be repeated."),
+        typer.Option(
+            "--topic", metavar="TOPIC[:PARTITION,...]", help="Only these topics or partitions. Can be repeated."
+        ),
     ] = None,
     unclean: Annotated[
         bool,
-        typer.Option("--unclean", help="Let replicas lead that lack records, if no other can. These records are lost."),
+        typer.Option(
+            "--unclean", help="Elect an out-of-sync replica if no other can lead. The records that it lacks are lost."
+        ),
     ] = False,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
-    """Make the preferred replica of each partition its leader again; without --topic, of all partitions."""
+    """Make each partition's preferred replica its leader again. Without --topic, this applies to all partitions."""
     if unclean and not topic:
         raise UsageError("--unclean can lose records, so name the partitions: --topic TOPIC:0,2")
     wanted = parse_places(topic)
@@ -109,7 +113,7 @@ def forget_controller(
     *,
     access: Access,
 ) -> None:
-    """Unregister a controller without a vote that has stopped and will not come back."""
+    """Unregister a non-voting controller that has stopped and will not come back."""
 
     async def forget(admin: Admin) -> None:
         await admin.unregister_controller(controller)

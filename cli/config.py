@@ -18,13 +18,13 @@ from barnabas.cli.session import with_admin
 from barnabas.client.admin import BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, Admin, ConfigValue
 from barnabas.client.errors import BrokerError, ClientError
 
-app = noun("Show and change settings of topics, brokers and groups, levels of loggers, and what clients measure.")
+app = noun("Show and change the settings of topics, brokers and groups, logger levels, and client metrics.")
 
 EVERY_BROKER: Final = "default"
-"""The name for the settings of all brokers, as far as they have none of their own."""
+"""The name for the cluster-wide defaults, which apply to brokers without a value of their own."""
 _SECRET: Final = "(secret)"
 _OF_LISTENER: Final = "listener.name."
-"""Settings of one listener, of whatever name that is; brokers do not list them."""
+"""The prefix of per-listener settings, with any listener name. Brokers do not list these settings."""
 
 
 class Kind(Enum):
@@ -90,7 +90,7 @@ def alter(
     *,
     access: Access,
 ) -> None:
-    """Change settings. Of a topic, broker or group whose change is refused in part, nothing is changed."""
+    """Change settings. If one change to a topic, broker or group is refused, none of its settings change."""
     changes = parse_changes(given, "--set", deleted)
     if not changes:
         raise UsageError("nothing to change; give --set or --delete")
@@ -117,7 +117,7 @@ def _resources(kind: Kind, names: Iterable[str]) -> dict[str, str]:
     if kind is Kind.LOGGER:
         for name in resources:
             if not name.isdecimal():
-                raise UsageError(f"{name!r} is not the id of a broker, whose loggers these are")
+                raise UsageError(f"{name!r} is not the id of a broker; loggers are named by their broker's id")
     if kind is Kind.BROKER:
         for name in resources:
             if name != EVERY_BROKER and not name.isdecimal():
@@ -128,7 +128,7 @@ def _resources(kind: Kind, names: Iterable[str]) -> dict[str, str]:
 
 
 async def _check_names(admin: Admin, names: Sequence[str]) -> None:
-    """UsageError for what no broker knows: brokers take settings of any name, and a typing mistake would do nothing."""
+    """Raise UsageError for an unknown setting. Brokers accept any name, so a typo would silently do nothing."""
     brokers = [str(each.node.id) for each in (await admin.describe_cluster()).brokers if not each.fenced]
     described = (await admin.describe_configs(BROKER, brokers[:1])).values()
     known = [value.name for values in described if not isinstance(values, BrokerError) for value in values]
@@ -141,7 +141,7 @@ async def _check_names(admin: Admin, names: Sequence[str]) -> None:
 
 
 class Settings:
-    """The settings of one resource: those that somebody has set, or every one."""
+    """The settings of one resource: either all of them, or only those that were set."""
 
     def __init__(self, kind: Kind, name: str, values: Sequence[ConfigValue], *, every: bool) -> None:
         self._title: Final = f"{kind.value} {name}"

@@ -26,7 +26,7 @@ app = noun()
 _POSITIONS: Final[dict[str, Literal["earliest", "latest"]]] = {
     "beginning": "earliest",
     "end": "latest",
-    # As Kafka's console consumer says it.
+    # The names that Kafka's console consumer uses.
     "earliest": "earliest",
     "latest": "latest",
 }
@@ -42,7 +42,7 @@ class Source:
     follow: bool
     max_records: int | None
     patience: float
-    """Seconds for a broker's answer, and without a record before the end: then something must be wrong."""
+    """Seconds to wait for a broker's answer, or for the next record before the end. A longer wait is an error."""
 
 
 @app.command()
@@ -52,7 +52,8 @@ def consume(
         str, typer.Option("--from", metavar="beginning|end|OFFSET", help="Where to start. `end` implies --follow.")
     ] = "beginning",
     partition: Annotated[
-        list[int] | None, typer.Option(min=0, metavar="NUMBER", help="Only this one. Can be repeated. Default: all.")
+        list[int] | None,
+        typer.Option(min=0, metavar="NUMBER", help="Only this partition. Can be repeated. Default: all."),
     ] = None,
     follow: Annotated[
         bool, typer.Option("--follow", "-f", help="At the end, wait for new records until Ctrl-C.")
@@ -70,13 +71,13 @@ def consume(
     null: Annotated[str, typer.Option(metavar="TEXT", help="Text for a key or value that is null.")] = "null",
     as_json: Annotated[bool, typer.Option("--json", help="Print each whole record as a line of JSON.")] = False,
     schema: Annotated[
-        bool, typer.Option("--schema", help="Print values as JSON, by the schemas that the records name.")
+        bool, typer.Option("--schema", help="Print values as JSON, decoded with each record's schema.")
     ] = False,
     schema_registry: Registry = None,
     *,
     access: Access,
 ) -> None:
-    """Read records: each is a line of standard output. Ends at what was the end of the topic when it began."""
+    """Read records, and print one on each line. Stops at the offsets where the topic ended when the command started."""
     if as_json and (print_key or key_separator is not None or headers):
         raise UsageError("--json prints keys and headers anyway; leave out the options for text")
     follow = follow or _POSITIONS.get(start) == "latest"
@@ -144,7 +145,7 @@ async def print_records(consumer: Consumer, source: Source, line: Callable[[Cons
 async def _print(
     consumer: Consumer, source: Source, line: Callable[[ConsumerRecord], bytes], progress: Progress
 ) -> bool:
-    """Whether all was read; if not, nothing came for too long."""
+    """Returns True if everything was read, and False if no record arrived for too long."""
     patience = float("inf") if source.follow else source.patience
     printed = 0
     while source.max_records is None or printed < source.max_records:
@@ -161,7 +162,7 @@ async def _print(
 
 
 async def _count(consumer: Consumer, source: Source) -> int:
-    """How many records there are to read, if none is missing in the log."""
+    """How many records there are to read, assuming that the log has no gaps."""
     total = sum((await consumer.lag()).values())
     return total if source.max_records is None else min(total, source.max_records)
 

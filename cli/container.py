@@ -1,7 +1,7 @@
-"""Starts a node in a container as the image of Apache Kafka does: `python -m barnabas.cli.container`.
+"""Starts a node in a container as the Apache Kafka image does: `python -m barnabas.cli.container`.
 
-The settings are in /mnt/shared/config/server.properties, and in variables that override it. If there are neither, a
-broker with a controller of its own starts for clients on this machine. Defaults of the image fill in what is not set.
+The settings are in /mnt/shared/config/server.properties, and in variables that override it. If neither is present, a
+combined broker and controller starts for clients on this machine. The image's defaults fill in the remaining settings.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from barnabas.storage.checkpoint import META_PROPERTIES
 MOUNTED: Final = Path("/mnt/shared/config/server.properties")
 DEFAULT: Final = Path("/etc/kafka/docker/server.properties")
 _CLUSTER_ID: Final = "5L6g3nShT-eMCtK--X86sw"
-"""Apache Kafka's, for containers that are given none."""
+"""The Apache Kafka image's default, for containers that are not given a cluster id."""
 _HTTP: Final = "0.0.0.0:9292"
 _OWN_CONTROLLER: Final = "localhost:29093"
 _HOST: Final = re.compile(r"(?<=://)[^,]*(?=:)")
@@ -60,7 +60,7 @@ def _run(arguments: Sequence[str]) -> int:
 
 
 def settings_file(environment: Mapping[str, str], mounted: Path = MOUNTED, default: Path = DEFAULT) -> Path | None:
-    """The file below the variables, or None if there are only variables."""
+    """The file that the variables override, or None if there are only variables."""
     if mounted.exists():
         return mounted
     has_settings = any(each.variable.startswith(KAFKA_PREFIX) for each in kafka_variables(environment))
@@ -68,7 +68,7 @@ def settings_file(environment: Mapping[str, str], mounted: Path = MOUNTED, defau
 
 
 def defaults(settings: Settings) -> Iterator[str]:
-    """Settings of the image for what the user has not set, as `name=value`."""
+    """The image's defaults for the settings that the user has not set, as `name=value`."""
     if not settings.is_set("http.listener"):
         yield f"http.listener={_HTTP}"
     yield from _first_start(settings)
@@ -81,7 +81,7 @@ def defaults(settings: Settings) -> Iterator[str]:
 
 
 def _first_start(settings: Settings) -> Iterator[str]:
-    """New directories are formatted, with an id that everybody has if the user gives none."""
+    """Format new directories. Use the default cluster id if the user gives no id."""
     if settings.is_set("barnabas.auto.format"):
         return
     has_id = settings.is_set("barnabas.cluster.id")
@@ -92,9 +92,7 @@ def _first_start(settings: Settings) -> Iterator[str]:
 
 
 def _own_voter(settings: Settings) -> Iterator[str]:
-    """Others reach a controller that advertises no address where `controller.quorum.voters` says. It may listen at
-    0.0.0.0.
-    """
+    """If a controller advertises no address, use its entry in `controller.quorum.voters`. It may listen on 0.0.0.0."""
     names = controller_listener_names(settings)
     voters = (voter.partition("@") for voter in settings.list("controller.quorum.voters"))
     address = next((address for node, _, address in voters if node.strip() == str(settings.peek("node.id"))), None)
@@ -111,7 +109,8 @@ def _name(listener: str) -> str:
 def _alone(settings: Settings) -> Iterator[str]:
     """A controller for a broker that expects ZooKeeper in its own container.
 
-    Test libraries start both there for older releases of Kafka. As ZooKeeper is nowhere else, this is the only broker.
+    Test libraries start both there for older releases of Kafka. Because that ZooKeeper is local, this must be the only
+    broker.
     """
     if settings.is_set("process.roles"):
         return
@@ -126,7 +125,7 @@ def _alone(settings: Settings) -> Iterator[str]:
 def _tell_test_libraries(settings: Settings) -> None:
     """Test libraries wait for these lines of Apache Kafka's log before they let tests begin."""
     node = settings.int("node.id")
-    with suppress(OSError):  # nobody reads standard output
+    with suppress(OSError):  # standard output has no reader
         print(f"[KafkaRaftServer nodeId={node}] Kafka Server started (kafka.server.KafkaRaftServer)")
         if settings.list("process.roles") != ["controller"]:
             print(f"[BrokerLifecycleManager id={node}] Transitioning from RECOVERY to RUNNING.")
@@ -136,12 +135,12 @@ def _tell_test_libraries(settings: Settings) -> None:
 
 def _health() -> int:
     """Ask the node in this container whether it is ready, and print its answer. Returns the exit code."""
-    from http.client import HTTPConnection, HTTPException  # urllib would ask a proxy
+    from http.client import HTTPConnection, HTTPException  # urllib would use a proxy
 
     settings = Settings.load(settings_file(os.environ), environment=os.environ, with_kafka_variables=True)
     address = http_address(settings) if settings.is_set("http.listener") else _HTTP
     if address is None:
-        print("http.listener is none, so nobody can tell")
+        print("http.listener is none, so the node's health cannot be checked")
         return 0
     host, port = parse_host_port(address)
     connection = HTTPConnection("127.0.0.1" if host in ("", "0.0.0.0") else host, port, timeout=_HEALTH_SECONDS)

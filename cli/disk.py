@@ -22,13 +22,13 @@ app = noun("The log directories of brokers, and the replicas in them.")
 @app.command("list")
 def list_disks(
     broker: Annotated[
-        list[int] | None, typer.Option("--broker", metavar="ID", help="Only this one. Can be repeated.")
+        list[int] | None, typer.Option("--broker", metavar="ID", help="Only this broker. Can be repeated.")
     ] = None,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
-    """Show each log directory: its room, its replicas, and those that are moving there."""
+    """Show each log directory with its space, its replicas, and the replicas that are moving there."""
 
     async def fetch(admin: Admin) -> dict[int, BrokerDisks | ClientError]:
         brokers = broker or [each.node.id for each in (await admin.describe_cluster()).brokers if not each.fenced]
@@ -52,7 +52,7 @@ def move(
     *,
     access: Access,
 ) -> None:
-    """Move a broker's replicas to another of its log directories. They go on working meanwhile."""
+    """Move a broker's replicas to another of its log directories. They stay available during the move."""
     wanted = parse_places(topics, "TOPIC")
 
     async def begin(admin: Admin) -> dict[str, Done | ClientError]:
@@ -68,7 +68,7 @@ def move(
 
 
 async def _places(admin: Admin, wanted: Mapping[str, Sequence[int]], broker: int) -> list[tuple[str, int]]:
-    """Those partitions, or all of the topic's that have a replica on the broker."""
+    """The named partitions, or all of a topic's partitions that have a replica on the broker."""
     places: list[tuple[str, int]] = []
     for name, topic in (await admin.describe_topics(wanted)).items():
         if isinstance(topic, BrokerError):

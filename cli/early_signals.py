@@ -1,10 +1,10 @@
 """Handles SIGTERM and SIGINT while a command is still importing its modules.
 
-Process 1 of a container gets no signal that it has no handler for, so a node must have one from its first line on. To
-import this module is enough, for a process that is the command itself. A node's process becomes another program on the
-way (`lean.become`): `hold` keeps signals waiting until that program imports this module again.
+Process 1 of a container does not receive signals for which it has no handler, so a node needs handlers from its first
+line. If the process is the `barnabas` command, importing this module installs them. A node's process executes another
+program during startup (`lean.become`). `hold` blocks signals until that program imports this module again.
 
-Nothing has been touched yet, so the process ends on the spot: a node as one that stopped as it was asked to.
+Nothing has been touched yet, so the process exits immediately. A node exits as if it had stopped cleanly.
 """
 
 from __future__ import annotations
@@ -19,28 +19,28 @@ from typing import Final
 SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 
 NODES: Final = (["server"], ["broker"], ["controller"], ["registry"])
-"""The commands that run a node, of a cluster or of a schema registry."""
+"""The commands that run a cluster node or a schema registry."""
 _COMMANDS: Final = ("/barnabas", "/cli/__main__.py")
 _NODE_PROGRAMS: Final = ("/cli/lean.py", "/cli/container.py")
 
 
 def heed(*, exit_code: int | None = None) -> None:
-    """End the process at the next signal, or at the one that waits, as the signal would or with this exit code.
+    """Exit at the next signal, or at a pending one, with `exit_code` or else with the signal's usual code.
 
-    Whoever wants more sets handlers of its own.
+    Code that needs to do more installs its own handlers.
     """
 
     def end(number: int, frame: FrameType | None) -> None:
         os._exit(128 + number if exit_code is None else exit_code)
 
     for number in SIGNALS:
-        if signal.getsignal(number) is not signal.SIG_IGN:  # as a shell has it for what runs in the background
+        if signal.getsignal(number) is not signal.SIG_IGN:  # shells ignore some signals for background jobs
             signal.signal(number, end)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
 
 
 def hold() -> None:
-    """Keep signals waiting from now on, also while another program takes this process's place."""
+    """Block signals from now on. They stay blocked while another program replaces this process."""
     signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
 
 
@@ -51,12 +51,12 @@ def leave_interrupts() -> None:
 
 
 def starts_node(arguments: Sequence[str]) -> bool:
-    """Whether these are the arguments of `barnabas` for a node, and not for a command about one: `broker drain 3`."""
+    """Whether these `barnabas` arguments start a node, unlike a command about a node such as `broker drain 3`."""
     return arguments[:1] in NODES and all(word.startswith("-") for word in arguments[1:2])
 
 
 def is_command() -> bool:
-    """Whether this process is the command `barnabas`, and does not only import it."""
+    """Whether this process is the `barnabas` command, and not a program that only imports it."""
     return sys.argv[0].endswith(_COMMANDS)
 
 

@@ -1,4 +1,4 @@
-"""Runs a command and ends its process: an error becomes a line on standard error and an exit code."""
+"""Runs a command and exits. An error becomes a line on standard error and an exit code."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from barnabas.cli.fitting import say
 
 
 def run_to_end(program: str, work: Callable[[], object]) -> NoReturn:
-    """Do the work, and end the process: 0 done, 1 failed, 2 wrong usage. Errors are told in the name of `program`."""
+    """Do the work, and exit with 0 (done), 1 (failed) or 2 (wrong usage). Error messages begin with `program`."""
     if isinstance(sys.stdout, io.TextIOWrapper):
-        sys.stdout.reconfigure(errors="backslashreplace")  # letters that the locale lacks, and names that are no text
+        sys.stdout.reconfigure(errors="backslashreplace")  # for characters that the locale lacks, and non-text names
     try:
         work()
     except KeyboardInterrupt:
@@ -33,7 +33,7 @@ def run_to_end(program: str, work: Callable[[], object]) -> NoReturn:
 
 
 def _leave_full_stdout() -> None:
-    """Drop unwritten output: otherwise Python reports the same error again when it ends."""
+    """Drop unwritten output: otherwise Python reports the same error again at exit."""
     try:
         sys.stdout.flush()
     except OSError:

@@ -1,4 +1,4 @@
-"""Explains an error to the user of a command: a text and an exit code. Imported only once there is an error."""
+"""Explains an error to the user of a command: a text and an exit code. Imported only when an error occurs."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from barnabas.client.errors import (
 from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
 
-# Advice for errors whose text has none.
+# Advice for errors whose own text gives no advice.
 ADVICE: Final[Mapping[ErrorCode, str]] = {
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION: "`barnabas topic list` shows the topics",
     ErrorCode.LEADER_NOT_AVAILABLE: "`barnabas doctor` says which broker to start",
@@ -39,14 +39,14 @@ ADVICE: Final[Mapping[ErrorCode, str]] = {
 
 _FULL: Final = (errno.ENOSPC, errno.EDQUOT)
 _REFUSAL: Final = re.compile(r"\blast: .*?\b([A-Z]+(?:_[A-Z]+)+): ")
-"""A wire error as the last reason why something was not done in time."""
+"""Matches a timeout whose last cause was a wire error."""
 
 _UNREACHABLE: Final = re.compile(r"^\S+: (given up after [\d.]+ s); last: (no broker answers: .*)$")
 """If no broker can be reached, the request itself does not matter."""
 
 
 _ADVICE: Final = (
-    (  # the broker has said which versions it serves, but neither what it was asked for nor whether the login counts
+    (  # the broker answered ApiVersions, but not the request itself or the login
         re.compile(r"; last: \S+ [A-Z_]+ v\d+ #\d+ was not answered in time$|: the node closed the connection(;|$)"),
         "the broker runs, but may not have found its controllers yet: its log, and /health/ready on its http.listener, "
         "say what it waits for",
@@ -62,14 +62,14 @@ _USUAL: Final = "is the cluster running, and is --bootstrap right?"
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """How to end: the text for standard error (none if empty) and the exit code."""
+    """How to exit: the text for standard error (may be empty) and the exit code."""
 
     text: str
     code: int
 
 
 def explain(error: BaseException) -> Failure | None:
-    """The text for an error, also for one inside exception groups. None if it can only be a bug."""
+    """The text for an error, even inside an exception group. None if it can only be a bug."""
     while isinstance(error, BaseExceptionGroup):
         error = error.exceptions[0]
     match error:
@@ -99,7 +99,7 @@ def explain(error: BaseException) -> Failure | None:
 
 
 def _os_text(error: OSError) -> str:
-    """Which file, what is wrong with it, and what helps. Without a file it was standard output that was written to."""
+    """The file, its problem, and advice. An error without a file name came from writing to standard output."""
     if error.errno not in _FULL:
         return f"{error.filename}: {error.strerror}" if error.filename and error.strerror else str(error)
     return f"{error.filename or stdout_path()}: {error.strerror}; make room there and try again"
@@ -111,7 +111,7 @@ def _with_advice(error: ClientError, code: ErrorCode) -> Failure:
 
 
 def _explain_node(error: BaseException) -> Failure | None:
-    """Errors of what nodes and clients share by another way: settings, start-up."""
+    """Explain the errors that come from the nodes' code: settings and startup."""
     from barnabas.server.failure import NodeFailure
     from barnabas.server.settings import SettingsError
 

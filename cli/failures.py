@@ -1,4 +1,4 @@
-"""The errors that commands raise, and their exit codes. Light, because every command imports it."""
+"""The errors that commands raise, and their exit codes. Cheap to import, because every command imports it."""
 
 from __future__ import annotations
 
@@ -16,6 +16,6 @@ class CommandError(Exception):
 
 
 class UsageError(CommandError):
-    """The arguments do not fit together."""
+    """The arguments are invalid or contradict each other."""
 
     code = EXIT_USAGE

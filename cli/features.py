@@ -24,7 +24,7 @@ app = noun("Show and change the cluster's features and their levels.")
 
 @app.command()
 def describe(as_json: AsJson = False, *, access: Access) -> None:
-    """Show the features, the level that each has now, and which levels the broker that answers supports."""
+    """Show each feature with its current level and the levels that the answering broker supports."""
     found = with_admin(access, lambda admin: admin.describe_features())
     if as_json:
         show_json(
@@ -51,7 +51,7 @@ def alter(
     *,
     access: Access,
 ) -> None:
-    """Raise features to these levels, all of them or none."""
+    """Raise features to these levels. Either all of them change, or none does."""
     levels = dict(map(_parse, changes))
     with_admin(access, lambda admin: admin.update_features(levels, downgrade=downgrade, validate_only=validate_only))
     _show(levels, validate_only=validate_only, as_json=as_json)
@@ -72,7 +72,7 @@ def upgrade(
     async def raise_it(admin: Admin) -> dict[str, int]:
         brokers = [each.node.id for each in (await admin.describe_cluster()).brokers if not each.fenced]
         found = [(await admin.describe_features(broker=broker)).get(_METADATA_VERSION) for broker in brokers]
-        # If some brokers have an older release, the cluster refuses the level of the others, and says why.
+        # If some brokers have an older release, the cluster refuses the newer brokers' level, and says why.
         highest = max((each.highest for each in found if each is not None), default=None)
         if highest is None:
             raise CommandError("this cluster has no metadata.version: its brokers are older than Apache Kafka 3.3")

@@ -14,16 +14,16 @@ from collections.abc import Sequence
 from typing import Final, TextIO
 
 UNBOUNDED: Final = sys.maxsize
-"""The width of what is no terminal."""
+"""The width of a stream that is not a terminal."""
 GAPS: Final = (3, 1)
-"""Between the columns of a table: as it is read best, and where there is not room for that."""
+"""The gaps between table columns: the preferred one, and the one for narrow terminals."""
 _DEFAULT_WIDTH: Final = 80
 _WORD: Final = re.compile(r"\s*\S+")
 _LISTED: Final = re.compile(r"[^,]+,?|,")
 
 
 def say(text: str, *, err: bool = False, hang: int = 0) -> None:
-    """Print lines for people, on standard error if `err`; what does not fit goes on `hang` columns further right."""
+    """Print lines for people, on standard error if `err`. Wrapped lines are indented by `hang` columns."""
     stream = sys.stderr if err else sys.stdout
     width = width_of(stream)
     for line in text.split("\n"):
@@ -33,7 +33,7 @@ def say(text: str, *, err: bool = False, hang: int = 0) -> None:
 
 
 def width_of(stream: TextIO) -> int:
-    """How many columns fit into a line of this."""
+    """The number of columns in a line of this stream."""
     if not stream.isatty():
         return UNBOUNDED
     given = os.environ.get("COLUMNS", "")
@@ -46,7 +46,7 @@ def width_of(stream: TextIO) -> int:
 
 
 def breadth(text: str) -> int:
-    """How many columns a terminal gives to this: Chinese, Japanese and Korean letters take two, accents none."""
+    """The text's width in terminal columns. Chinese, Japanese and Korean characters take two, accents take zero."""
     if text.isascii():
         return len(text)
     wide = sum(unicodedata.east_asian_width(each) in "WF" for each in text)
@@ -54,7 +54,7 @@ def breadth(text: str) -> int:
 
 
 def fold(text: str, width: int, hang: int = 0) -> list[str]:
-    """The text in lines of at most that width. Longer words stay whole; lists break behind commas if they must."""
+    """Wrap the text to this width. Longer words stay whole, but lists break after commas if necessary."""
     if breadth(text) <= width:
         return [text]
     lines = [""]
@@ -67,7 +67,7 @@ def fold(text: str, width: int, hang: int = 0) -> list[str]:
 
 
 def _words(text: str, width: int) -> list[str]:
-    """Words with the space before them; the parts of a list that is wider than that count as words."""
+    """Split the text into words, each with its leading space. A list wider than `width` is split into its items."""
     words: list[str] = []
     for word in _WORD.findall(text):
         words += _LISTED.findall(word) if breadth(word.strip()) > width else [word]
@@ -77,7 +77,7 @@ def _words(text: str, width: int) -> list[str]:
 def column_widths(rows: Sequence[Sequence[str]], width: int) -> tuple[int, list[int]] | None:
     """The gap between columns and how wide each is; None if words would have to be broken.
 
-    If the columns do not fit as they are, the widest ones give way.
+    If the columns do not fit as they are, the widest ones shrink.
     """
     columns = list(zip(*rows, strict=True))
     widths = [max(map(breadth, column)) for column in columns]

@@ -1,4 +1,4 @@
-"""`barnabas format`: prepare a node's directories, or make up a cluster's id."""
+"""`barnabas format`: prepare a node's directories, or generate a cluster id."""
 
 from __future__ import annotations
 
@@ -57,7 +57,8 @@ def format_node(
     add_scram: Annotated[
         list[str] | None,
         typer.Option(
-            metavar="MECHANISM=[name=...,password=...]", help="A user of a new cluster. Name it to each controller."
+            metavar="MECHANISM=[name=...,password=...]",
+            help="A user for a new cluster. Give the same users to each controller.",
         ),
     ] = None,
     random_cluster_id: Annotated[bool, typer.Option("--random-cluster-id", help="Only print a new id.")] = False,
@@ -109,7 +110,7 @@ def format_node(
 
 
 def new_cluster_id() -> str:
-    """A random id; none that begins with a dash, which a command line would take for an option."""
+    """A random id. It never begins with a dash, because a command line would read that as an option."""
     while (text := uuid_text(_new_uuid())).startswith("-"):
         pass
     return text
@@ -131,7 +132,7 @@ def _new_uuid() -> bytes:
 
 
 def _is_formatted(settings: Settings) -> bool:
-    """Whether the directory of the metadata log is: then this node's vote is on the disk still."""
+    """Whether the metadata log's directory is formatted. If it is, this node's vote is still on disk."""
     from barnabas.server.log_dirs import log_directories
     from barnabas.storage.checkpoint import META_PROPERTIES
 

@@ -25,7 +25,7 @@ Groups = Annotated[list[str], typer.Argument(metavar="GROUP", show_default=False
 Group = Annotated[str, typer.Argument(metavar="GROUP", show_default=False)]
 Topics = Annotated[
     list[str] | None,
-    typer.Option("--topic", metavar="TOPIC[:PARTITION,...]", help="Only these. Can be repeated."),
+    typer.Option("--topic", metavar="TOPIC[:PARTITION,...]", help="Only these topics or partitions. Can be repeated."),
 ]
 
 
@@ -61,7 +61,7 @@ def lag(
     *,
     access: Access,
 ) -> None:
-    """Show how far groups are behind the ends of what they read, by partition and in all."""
+    """Show the lag of groups, for each partition and in total."""
     wanted = parse_places(topic)
     show_lags(with_admin(access, lambda admin: fetch_lags(admin, groups, wanted)), as_json=as_json)
 
@@ -71,7 +71,7 @@ def reset_offsets(
     group: Group,
     topic: Topics = None,
     all_topics: Annotated[
-        bool, typer.Option("--all-topics", help="All topics with committed offsets of the group.")
+        bool, typer.Option("--all-topics", help="All topics for which the group has committed offsets.")
     ] = False,
     to_earliest: Annotated[bool, typer.Option("--to-earliest", help="The start of the logs.")] = False,
     to_latest: Annotated[bool, typer.Option("--to-latest", help="The end of the logs.")] = False,
@@ -80,10 +80,14 @@ def reset_offsets(
     shift_by: Annotated[int | None, typer.Option(metavar="N", help="N records forward, or back if negative.")] = None,
     to_datetime: Annotated[
         str | None,
-        typer.Option(metavar="TIME", help="The first record of that time: 2026-01-31T12:00:00[+01:00], else UTC."),
+        typer.Option(
+            metavar="TIME",
+            help="The first record at or after this time: 2026-01-31T12:00:00[+01:00]. Default zone: UTC.",
+        ),
     ] = None,
     by_duration: Annotated[
-        str | None, typer.Option(metavar="DURATION", help="The first record since then: 90s, 15m, 6h, 7d, PT1H30M.")
+        str | None,
+        typer.Option(metavar="DURATION", help="The first record that is at most this old: 90s, 15m, 6h, 7d, PT1H30M."),
     ] = None,
     from_file: Annotated[
         Path | None, typer.Option(metavar="FILE", help="Lines of topic,partition,offset.", exists=True, dir_okay=False)
@@ -96,7 +100,7 @@ def reset_offsets(
     *,
     access: Access,
 ) -> None:
-    """Move a group that has no members now to other offsets."""
+    """Reset the offsets of a group that has no members."""
     if execute and dry_run:
         raise UsageError("--execute changes the offsets and --dry-run only shows them; use one of them")
     target = parse_target(
@@ -128,7 +132,7 @@ def remove_members(
     *,
     access: Access,
 ) -> None:
-    """Make members leave a group, so that others get their partitions: static ones, or those that hang."""
+    """Remove static or stuck members from a group, so that other members get their partitions."""
     if not member and not instance:
         raise UsageError("which members? Give --member or --instance; `barnabas group describe` shows both")
     removed = with_admin(
@@ -161,7 +165,7 @@ def delete_offsets(
     *,
     access: Access,
 ) -> None:
-    """Forget what a group has committed of topics that it does not subscribe to now."""
+    """Delete a group's committed offsets for topics that it no longer subscribes to."""
     wanted = parse_places(topic)
     deleted = with_admin(access, lambda admin: _delete_offsets(admin, group, wanted))
     outcomes: dict[str, Done | BrokerError] = {

@@ -1,4 +1,4 @@
-"""`barnabas group reset-offsets`: where to, what that means for each partition, and doing it."""
+"""`barnabas group reset-offsets`: parses the target, finds each partition's new offset, and commits it."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def parse_target(
     file: Path | None = None,
     group: str | None = None,
 ) -> Target:
-    """The one target that was given. UsageError for none, for several, and for one that cannot be read."""
+    """The target that was given. Raises UsageError unless there is exactly one, and it can be parsed."""
     targets = [
         *([Target("earliest")] if earliest else []),
         *([Target("latest")] if latest else []),
@@ -84,7 +84,7 @@ def parse_target(
 def read_file(path: Path, group: str | None = None) -> dict[Place, int]:
     """Offsets by partition, from lines of `topic,partition,offset`.
 
-    Kafka's tools write the group before them when they export several: those of others are passed over.
+    When Kafka's tools export several groups, each line begins with the group. Lines of other groups are skipped.
     """
     rows = read_rows(path, ("topic", "partition", "offset"), optional=("group",))
     own = [row for row in rows if group is None or row.cells.get("group", group) == group]
@@ -125,7 +125,7 @@ async def _check_unused(admin: Admin, group: str) -> None:
 async def places_of(
     admin: Admin, target: Target, wanted: Mapping[str, Collection[int]], committed: Mapping[Place, int]
 ) -> list[Place]:
-    """The partitions that are meant: those of the target, those that are wanted, or those committed."""
+    """The partitions to reset: those in the target, the requested ones, or those with committed offsets."""
     if target.places:
         return [place for place in target.places if is_wanted(place, wanted)]
     if not wanted:
@@ -176,7 +176,7 @@ async def _points(admin: Admin, places: Sequence[Place], point: OffsetSpec) -> d
 
 
 def show_plan(plan: Sequence[Move], *, executed: bool, as_json: bool) -> None:
-    """A line a partition that was moved, or would be; exits with 1 if some could not be."""
+    """Print a line for each partition that was or would be reset. Exits with 1 if any partition failed."""
     if as_json:
         show_json({"executed": executed, "partitions": [_json(move) for move in plan]})
     else:

@@ -15,7 +15,7 @@ from barnabas.protocol.dataclass import dataclass
 
 
 def show_list(groups: Sequence[GroupListing], *, as_json: bool) -> None:
-    """One line a group."""
+    """Print a line for each group."""
     if as_json:
         show_json([{"group": g.group, "type": g.type, "state": g.state, "protocol": g.protocol_type} for g in groups])
         return
@@ -73,7 +73,7 @@ def places_text(places: Iterable[Place]) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Lag:
-    """One partition: what is committed (None: nothing), where its log ends (None: unknown), who reads it."""
+    """One partition with its committed offset (None: nothing), its log end offset (None: unknown), and its consumer."""
 
     group: str
     place: Place
@@ -83,7 +83,7 @@ class Lag:
 
     @property
     def lag(self) -> int | None:
-        """How many offsets are ahead of what is committed; None if that is not known."""
+        """The number of offsets after the committed one, or None if that is unknown."""
         return None if self.committed is None or self.end is None else max(self.end - self.committed, 0)
 
 
@@ -96,7 +96,9 @@ class Lags:
 
 
 async def fetch_lags(admin: Admin, groups: Iterable[str], wanted: Mapping[str, Collection[int]]) -> Lags:
-    """All that the groups have committed or read now, or of it what is wanted (topic -> partitions, all if empty)."""
+    """The lag in every partition that the groups read or have committed. `wanted` limits it (topic -> partitions, all
+    if empty).
+    """
     lags = Lags()
     for group, described in (await admin.describe_groups(groups)).items():
         if isinstance(described, ClientError):
@@ -124,12 +126,12 @@ async def fetch_lags(admin: Admin, groups: Iterable[str], wanted: Mapping[str, C
 
 
 def is_wanted(place: Place, wanted: Mapping[str, Collection[int]]) -> bool:
-    """Whether a partition is among those that were asked for: no topics mean all, and so do no partitions of one."""
+    """Whether a partition was asked for. An empty selection of topics or of partitions means all of them."""
     return not wanted or (place[0] in wanted and (not wanted[place[0]] or place[1] in wanted[place[0]]))
 
 
 def show_lags(lags: Lags, *, as_json: bool) -> None:
-    """A line a partition, and the sum of what is known; exits with 1 if something is not."""
+    """Print a line for each partition, and the sum of the known lags. Exits with 1 if a lag is unknown."""
     total = sum(lag.lag or 0 for lag in lags.partitions)
     if as_json:
         partitions = [_lag_json(lag) for lag in lags.partitions]

@@ -1,7 +1,7 @@
 """Translates the options of Kafka's own tools, kcat and rpk into those of this command.
 
-Only what can mean one thing here is taken. None of it is shown in the help or completed, so that there is one way to
-learn; and what a command understands by itself always comes first.
+Only unambiguous options are translated. They do not appear in the help or in completions, so that users have only one
+form to learn. A command's own options always take precedence.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _CLUSTER: Final[Mapping[str, Sequence[str]]] = {
     "--producer.config": ("--command-config",),
 }
 _BEFORE_COMMANDS: Final = ("--bootstrap", "--profile", "--timeout", "--command-config", "--registry", *_CLUSTER)
-"""Options with a value that may stand before the command they are for; so may --json."""
+"""Options with a value that may come before their command. --json may come there too."""
 _OPTIONS: Final[Mapping[str, Mapping[str, Sequence[str]]]] = {
     "consume": {
         "--from-beginning": ("--from", "beginning"),
@@ -75,7 +75,7 @@ _OPTIONS: Final[Mapping[str, Mapping[str, Sequence[str]]]] = {
     "perf end-to-end": {"-n": ("--records",)},
     "perf transactions": {"-n": ("--records",)},
 }
-"""By command: an option of elsewhere, and the words that stand for it here."""
+"""For each command, the options of other tools and their translations."""
 _ARGUMENTS: Final[Mapping[str, str]] = {
     "--topic": "TOPIC",
     "-t": "TOPIC",
@@ -84,38 +84,38 @@ _ARGUMENTS: Final[Mapping[str, str]] = {
     "--transactional-id": "TRANSACTIONAL_ID",
     "--reassignment-json-file": "PLAN",
 }
-"""Options elsewhere whose values are arguments here, by what the help calls these."""
+"""Options of other tools whose values are positional arguments here, with the metavar of each argument."""
 
 
 class Verb(TyperCommand):
     """A command that understands the options of other tools.
 
-    The types are Any because typer has click inside in its newer versions, and beside it in its older ones.
+    The types are Any because newer versions of typer bundle click, and older ones import it.
     """
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-        """As click's, of the arguments in our words."""
+        """Translate the arguments, and then let click parse them."""
         return super().parse_args(ctx, list(in_our_words(self, _path(ctx), args)))
 
 
 class Group(TyperGroup):
-    """Commands of one noun: options of theirs may stand before them, and other tools' verbs are understood."""
+    """The commands of one noun. Their options may come before them, and other tools' verbs are understood."""
 
     synonyms: Mapping[str, str] = VERBS
     verbs_as_options = True
     """Whether `--describe` may mean `describe`, as in Kafka's tools."""
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
-        """As click's, also by another name."""
+        """Like click's method, but also accepts aliases."""
         return super().get_command(ctx, self.own_name(ctx, cmd_name))
 
     def own_name(self, ctx: Any, name: str) -> str:
-        """The name of a command here."""
+        """Our name for a command."""
         own = self.synonyms.get(name)
         return own if own is not None and name not in (names := self.list_commands(ctx)) and own in names else name
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-        """As click's, with the command before its options."""
+        """Move the command in front of its options, and then let click parse them."""
         return super().parse_args(ctx, command_first(args, self.list_commands(ctx) if self.verbs_as_options else ()))
 
 
@@ -129,10 +129,11 @@ def _path(ctx: Any) -> str:
 
 
 def command_first(words: Sequence[str], verbs: Collection[str]) -> list[str]:
-    """`--bootstrap x topic ...` as `topic --bootstrap x ...`; and `--topic x --describe` as `describe --topic x`, where
-    that is one of the `verbs`.
+    """Move the command to the front.
 
-    Unchanged where it does not begin with such an option, or no command follows.
+    `--bootstrap x topic ...` becomes `topic --bootstrap x ...`. If `describe` is one of the `verbs`,
+    `--topic x --describe` becomes `describe --topic x`. The words are unchanged if they do not begin with one of these
+    options, or if no command follows.
     """
     for index, word in enumerate(words[: words.index("--")] if "--" in words else words):
         if word.startswith("--") and word[2:] in verbs and words[0].startswith("-"):
@@ -144,14 +145,14 @@ def command_first(words: Sequence[str], verbs: Collection[str]) -> list[str]:
 
 
 def _length(word: str) -> int:
-    """How many words an option is that may stand before a command; 0 for anything else."""
+    """The number of words in an option that may come before a command. 0 for any other word."""
     if word == "--json" or word.partition("=")[0] in _BEFORE_COMMANDS:
         return 1 if word == "--json" or "=" in word else 2
     return 0
 
 
 def option_here(name: str) -> str:
-    """The name here of an option for connecting to the cluster."""
+    """Our name for a connection option."""
     return _CLUSTER.get(name, (name,))[0]
 
 

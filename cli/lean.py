@@ -1,13 +1,12 @@
 """Starts `barnabas dev`, the nodes and `registry` without keeping the command line's libraries in memory.
 
-typer brings pydantic along: 0.1 s, and 10 MB in each process that is forked later. So these commands only read their
-arguments with typer, and then let this module take their process's place: the same process id and descriptors, another
-program.
+typer imports pydantic, which costs 0.1 s, and 10 MB in each process that is forked later. These commands therefore use
+typer only to parse their arguments, and then exec this module. The process keeps its id and descriptors.
 """
 
 from __future__ import annotations
 
-from barnabas.cli import early_signals  # before what takes long
+from barnabas.cli import early_signals  # before the slow imports
 
 # isort: split
 
@@ -28,23 +27,23 @@ if TYPE_CHECKING:
 
 
 def dev_command(layout: Layout, *, restart: bool, fresh: bool = False, owner: str = "nobody") -> list[str]:
-    """The command line of a program that is `barnabas dev` from here on. `owner`: see `barnabas.cli.dev.run`."""
+    """The command line that turns this process into `barnabas dev`. For `owner`, see `barnabas.cli.dev.run`."""
     shape = [str(layout.directory), layout.controllers, layout.brokers, layout.base_port, layout.overrides]
     return _command("dev", [*shape, layout.secure, layout.host, layout.schema_registry, restart, fresh, owner])
 
 
 def node_command(role: Role | None, config: Path | None, overrides: Sequence[str]) -> list[str]:
-    """The command line of a program that is a node from here on. Without a role the settings choose."""
+    """The command line that turns this process into a node. Without a role, the settings decide."""
     return _command("node", [role, None if config is None else str(config), overrides])
 
 
 def registry_command(config: Path, overrides: Sequence[str]) -> list[str]:
-    """The command line of a program that is a schema registry from here on."""
+    """The command line that turns this process into a schema registry."""
     return _command("registry", [str(config), overrides])
 
 
 def become(command: list[str]) -> NoReturn:
-    """Replace this process by the program."""
+    """Replace this process with the program."""
     sys.stdout.flush()
     sys.stderr.flush()
     early_signals.hold()
@@ -52,12 +51,12 @@ def become(command: list[str]) -> NoReturn:
 
 
 def _command(program: str, arguments: list[object]) -> list[str]:
-    # -P: modules of the present directory are not for us.
+    # -P: do not import modules from the current directory.
     return [sys.executable, "-P", "-m", "barnabas.cli.lean", program, json.dumps(arguments)]
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Run one of the programs; the exit code."""
+    """Run one of the programs, and return its exit code."""
     program, given = arguments
     try:
         return _PROGRAMS[program](*json.loads(given))
@@ -88,7 +87,7 @@ def _dev(
 ) -> int:
     import gc
 
-    gc.disable()  # imports make no garbage; each node has its collector again once it is forked
+    gc.disable()  # imports create no garbage; each node enables the collector again after the fork
     from barnabas.cli.dev.layout import Layout, LayoutError
     from barnabas.cli.dev.run import run
     from barnabas.cli.dev.supervisor import NodeDidNotStart

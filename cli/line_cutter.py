@@ -1,8 +1,8 @@
 """Cuts the bytes of standard input into lines. A pure core; `streams` feeds it.
 
-The bytes of a line are data and stay as they are, whatever their encoding. Two things belong to the text around them,
-when the input itself says so: a byte order mark at its beginning, which with UTF-16 says how to read the rest, and the
-line ends of Windows, if the first line has one.
+The bytes of a line are data and stay unchanged, whatever their encoding. Two things are not data. The first is a byte
+order mark at the start of the input; a UTF-16 mark also says how to read the rest. The second is Windows line endings,
+if the first line has one.
 """
 
 from __future__ import annotations
@@ -14,18 +14,18 @@ _MARKS: Final = (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
 
 class LineCutter:
-    """`cut` what has come; `finish` at the end. UnicodeDecodeError for what begins as UTF-16 and is not."""
+    """Call `cut` for each chunk and `finish` at the end. Invalid UTF-16 raises UnicodeDecodeError."""
 
     def __init__(self) -> None:
         self.begun_bytes = 0
-        """How long the line is that has not ended yet."""
+        """The length of the unfinished line."""
         self._begun: list[bytes] = []
-        self._beginning: bytes | None = b""  # None once it is known how to go on
+        self._beginning: bytes | None = b""  # None once the encoding is known
         self._decoder: codecs.IncrementalDecoder | None = None
         self._end: bytes | None = None
 
     def cut(self, chunk: bytes) -> list[bytes]:
-        """The lines that have ended now, without their ends."""
+        """The lines that this chunk completes, without their line endings."""
         if self._beginning is not None:
             chunk = self._beginning + chunk
             if any(mark.startswith(chunk) and mark != chunk for mark in _MARKS):
@@ -36,7 +36,7 @@ class LineCutter:
         return self._split(chunk if self._decoder is None else self._decoder.decode(chunk).encode())
 
     def finish(self) -> list[bytes]:
-        """The last line, if the input does not end with a line's end."""
+        """The last line, if the input does not end with a newline."""
         rest = b"" if self._decoder is None else self._decoder.decode(b"", final=True).encode()
         lines = self._split((self._beginning or b"") + rest)
         return [*lines, b"".join(self._begun)] if self.begun_bytes else lines

@@ -36,17 +36,20 @@ def dump(
     ],
     records: Annotated[bool, typer.Option("--records", help="Print records too, not only batches.")] = False,
     first: Annotated[
-        int, typer.Option("--from", min=0, metavar="OFFSET", help="Leave out what is before this offset.")
+        int, typer.Option("--from", min=0, metavar="OFFSET", help="Skip everything before this offset.")
     ] = 0,
     last: Annotated[
-        int | None, typer.Option("--to", min=0, metavar="OFFSET", help="Leave out what is after this offset.")
+        int | None, typer.Option("--to", min=0, metavar="OFFSET", help="Skip everything after this offset.")
     ] = None,
     topic: Annotated[
-        str | None, typer.Option(metavar="TOPIC", help="Decode records as this topic's, whatever the folder's name.")
+        str | None,
+        typer.Option(
+            metavar="TOPIC", help="Decode records as if they were in this topic, whatever the folder is called."
+        ),
     ] = None,
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON objects, one on each line.")] = False,
 ) -> None:
-    """Show what segments, indexes, snapshots and checkpoints hold. Nodes may be running; nothing is changed.
+    """Show the contents of segments, indexes, snapshots and checkpoints. Nodes may be running; nothing is changed.
 
     Records of __consumer_offsets, __transaction_state and __cluster_metadata are decoded. Exits with 1 if something
     is damaged.
@@ -77,13 +80,13 @@ def dump(
 
 
 def _all_files(paths: Iterable[Path]) -> Iterator[Path]:
-    """The files that were named, and those in folders and below."""
+    """The named files, and all files in the named folders and their subfolders."""
     for path in paths:
         yield from sorted(each for each in path.rglob("*") if each.is_file()) if path.is_dir() else [path]
 
 
 def _files(paths: Sequence[Path], wanted: Wanted, topic: str | None) -> Iterator[tuple[Path, Iterator[Entry]]]:
-    """All of them that are a log's. UsageError for one that was named itself and is not."""
+    """The log files among them. Raises UsageError if an explicitly named file is not a log file."""
     for path in _all_files(paths):
         entries = read_file(path, wanted, topic)
         if entries is not None:
@@ -100,7 +103,7 @@ def _json(path: Path, entry: Entry) -> str:
 
 
 def _text(entry: Entry) -> str:
-    """`kind name=value ...`; what a batch is not, is left out."""
+    """`kind name=value ...`. Flags that are false are left out."""
     facts = [
         f"{name}={_value(name, value)}"
         for name, value in entry.facts.items()

@@ -1,7 +1,7 @@
-"""Reads the files of a log directory for people: each is a stream of entries, and damage is an entry too.
+"""Reads the files of a log directory for display. Each file becomes a stream of entries, and damage is an entry too.
 
-Nothing is opened for writing, repaired or skipped silently: a file of a running node may be read, and of a damaged one
-everything that can be. A name says what a file is, as for the nodes themselves.
+Nothing is opened for writing, repaired or skipped silently. It is safe to read the files of a running node, and a
+damaged file is read as far as possible. As in the nodes, a file's name determines its type.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ QUORUM_STATE: Final = "quorum-state"
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One thing that a file holds: its kind, and facts by name. Kind `damage` says what is wrong."""
+    """One item in a file: its kind, and its facts by name. An entry of kind `damage` describes a problem."""
 
     kind: str
     facts: Mapping[str, Any] = field(default_factory=dict)
@@ -67,12 +67,13 @@ class Wanted:
 
 
 def damage(what: str, **facts: Any) -> Entry:
-    """Something that should not be so."""
+    """An entry that reports damage."""
     return Entry("damage", {"what": what, **facts})
 
 
 def read_file(path: Path, wanted: Wanted, topic: str | None = None) -> Iterator[Entry] | None:
-    """The entries of a file; None for one whose name says nothing. `topic` None: what its folder is called.
+    """The entries of a file, or None if its name is not recognised. If `topic` is None, the folder's name gives the
+    topic.
 
     Raises OSError.
     """
@@ -90,7 +91,7 @@ def read_file(path: Path, wanted: Wanted, topic: str | None = None) -> Iterator[
 
 
 def topic_of(path: Path) -> str:
-    """The topic whose partition's folder this is in; empty if it is in none."""
+    """The topic of the partition folder that contains this file. Empty if it is not in a partition folder."""
     found = _PARTITION_FOLDER.fullmatch(path.absolute().parent.name)
     return "" if found is None else found["topic"]
 
@@ -104,7 +105,7 @@ def _log(path: Path, wanted: Wanted, read: Reader) -> Iterator[Entry]:
         if not size:
             return
         with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
-            # A view of the map keeps it from being closed, so each batch is read from bytes of its own.
+            # A view would keep the memory map from being closed, so each batch is read from a copy.
             yield from _batches(lambda start, end: content[start:end], size, wanted, read)
 
 
@@ -128,7 +129,7 @@ _PREFIX: Final = Struct(">qi")
 
 
 def _length(content: Callable[[int, int], bytes], position: int) -> int:
-    """Bytes of the batch there, as far as it says; at least a header, so that what is too short is seen as that."""
+    """The declared length of the batch at this position, but at least a header, so that short batches are caught."""
     prefix = content(position, position + _PREFIX.size)
     least = BATCH_OVERHEAD
     return max(_PREFIX.size + _PREFIX.unpack(prefix)[1], least) if len(prefix) == _PREFIX.size else least
@@ -236,7 +237,7 @@ def _cut(data: bytes, entry_bytes: int) -> Iterator[Entry]:
 
 
 def _index_rest(data: bytes, number: int, entry_bytes: int) -> Entry:
-    """Kafka reserves the file of the segment that is written to: what follows is zeros then."""
+    """Kafka preallocates the index of the active segment, so the rest of the file may be zeros."""
     start = number * entry_bytes
     if any(data[start:]):
         return damage(f"entry {number} is not beyond the one before it", position=start)

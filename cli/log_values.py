@@ -1,6 +1,6 @@
 """Shows keys and values of records to people and programs, decoded if their topic is one of the cluster's own.
 
-The cluster's own records are decoded: offsets, groups, transactions, metadata, and the marks in control batches. If a
+The cluster's own records are decoded: offsets, groups, transactions, metadata, and the markers in control batches. If a
 record cannot be decoded, it is shown as it is, because people dump a log when something may be wrong with it.
 """
 
@@ -36,7 +36,7 @@ def reader_for(topic: str) -> Reader:
 
 
 def plain(record: Record) -> Fields:
-    """Key and value as text, or base64 where they are none; the fields of `barnabas consume --json`."""
+    """Key and value as text, or as base64 if they are not text. These are the fields of `barnabas consume --json`."""
     return {**_bytes_field("key", record.key), **_bytes_field("value", record.value)}
 
 
@@ -90,7 +90,7 @@ def _pairs(group: Any, shown: Fields) -> list[tuple[Any, Fields]]:
 
 
 def _group_member(member: Any, shown: Fields) -> Fields:
-    """With the partitions that a consumer was given, where they can be read."""
+    """A member with its assigned partitions, if they can be decoded."""
     from barnabas.client.groups.subscriptions import decode_assignment
 
     try:
@@ -118,7 +118,7 @@ _READERS: Final[Mapping[str, Reader]] = {
 
 
 def readable(value: Any) -> Any:
-    """A message, a metadata record, or what is in one, as JSON has it; ids of 16 bytes as Kafka writes them."""
+    """Convert a message, a metadata record or a field to JSON values. 16-byte ids are written as in Kafka."""
     if isinstance(value, Struct):
         return {name: readable(getattr(value, name)) for name, *_ in value.FIELDS}
     if dataclasses.is_dataclass(value) and not isinstance(value, type):

@@ -1,12 +1,12 @@
 """The root of the `barnabas` command.
 
-A noun's module is imported when it is asked for, so that `barnabas dev` and the nodes do not pay for the tables and
-the client of the others.
+A noun's module is imported on demand, so that `barnabas dev` and the nodes do not pay for the table drawing and the
+client that other commands use.
 """
 
 from __future__ import annotations
 
-from barnabas.cli import early_signals, plain_node  # noqa: F401 - before what takes long
+from barnabas.cli import early_signals, plain_node  # noqa: F401 - before the slow imports
 
 # isort: split
 
@@ -54,9 +54,9 @@ SECTIONS: Final[Mapping[str, Mapping[str, str]]] = {
         "quorum": "Show the controllers and the metadata log.",
         "features": "Features of the cluster, and their levels.",
         "user": "Users who log in with a password.",
-        "token": "Tokens with which programs log in as a user.",
+        "token": "Tokens that let programs log in as a user.",
         "acl": "Permissions: who may do what.",
-        "quota": "How much clients may use.",
+        "quota": "Limits on how much clients may use.",
         "doctor": "Find out what is wrong, and how to fix it.",
         "top": "Watch a cluster.",
         "log": "Show the contents of a node's files.",
@@ -105,9 +105,9 @@ NOUNS: Final[Mapping[str, str]] = {
 
 
 class LazyGroup(Group):
-    """Loads a noun by its name; all of them only to suggest one for a name that is none.
+    """Loads a noun by its name. All nouns are loaded only to suggest a correction for an unknown name.
 
-    The types are Any because typer has click inside in its newer versions, and beside it in its older ones.
+    The types are Any because newer versions of typer bundle click, and older ones import it.
     """
 
     synonyms = PLURALS
@@ -207,12 +207,12 @@ def registry(config: RegistryConfig, override: Overrides = None) -> None:
 
 @cache
 def _command() -> Any:
-    """Made once, also in a process that runs several commands."""
+    """Built only once, even in a process that runs several commands."""
     return get_command(app)
 
 
 def main(arguments: Sequence[str] | None = None) -> NoReturn:
-    """Run a command (default: the process's arguments) and end the process: 0 done, 1 failed, 2 wrong usage."""
+    """Run a command (default: the process's arguments) and exit with 0 (done), 1 (failed) or 2 (wrong usage)."""
     if arguments is None and not early_signals.starts_node(sys.argv[1:]):
         early_signals.leave_interrupts()
     run_to_end("barnabas", lambda: _command()(arguments, prog_name="barnabas"))

@@ -43,7 +43,7 @@ def dump(
     path: MetadataPath,
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON objects, one on each line.")] = False,
 ) -> None:
-    """Print the records of the newest snapshot, and those behind it in the log. The node may run.
+    """Print the records of the newest snapshot, and those after it in the log. The node may be running.
 
     Exits with 1 if something is damaged. Records at the end of the log may not be committed.
     """
@@ -67,7 +67,7 @@ def dump(
 
 @app.command()
 def backup(path: MetadataPath, file: Annotated[Path, typer.Argument(metavar="FILE", show_default=False)]) -> None:
-    """Write the cluster's metadata to one file. PATH is the directory of a controller, which may run.
+    """Write the cluster's metadata to one file. PATH is the directory of a controller, which may be running.
 
     Passwords and tokens in it are as secret as those in the directory.
     """
@@ -86,7 +86,7 @@ def restore(
 ) -> None:
     """Put a backup into the directory of a controller. Stop all controllers first, and restore each of them.
 
-    Says what is lost before anything changes. The present metadata stay beside the restored ones.
+    Shows what will be lost before it changes anything. The current metadata is kept next to the restored metadata.
     """
     from barnabas.cli.metadata_restore import restore_controller
 
@@ -124,7 +124,7 @@ def show(
 
 
 def described(image: MetadataImage) -> dict[str, Any]:
-    """The image as nested names. Records that have no place of their own are under `other`, by their types."""
+    """The image as nested dicts. Records without a section of their own go under `other`, by type."""
     topics = {
         topic.name: {
             "id": readable(topic.id),
@@ -160,7 +160,7 @@ def _without(record: object, *names: str) -> dict[str, Any]:
 
 
 def _print(found: Any, indent: str) -> None:
-    """A line for each value, and names above what they contain."""
+    """Print a line for each value, with a heading above each nested group."""
     if not isinstance(found, Mapping):
         say(f"{indent}{json.dumps(found, ensure_ascii=False)}")
         return

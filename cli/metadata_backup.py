@@ -1,8 +1,8 @@
-"""The file of `barnabas metadata backup`, and putting it back into a controller's directory.
+"""The backup file of `barnabas metadata backup`, and how it is restored into a controller's directory.
 
 It is a tar file with one snapshot of the metadata, under its usual name, and the cluster's id. All controllers are
-restored from the same file, so their logs begin behind the same snapshot. Brokers recognise older metadata by the
-epochs that a snapshot lists (`metadata/log_epochs.py`), and find the best log of each partition.
+restored from the same file, so their logs begin after the same snapshot. Brokers recognise older metadata by the epochs
+that a snapshot lists (`metadata/log_epochs.py`), and find the best log of each partition.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class Backup:
 
     @classmethod
     def take(cls, directory: Path) -> Backup:
-        """The metadata in a node's log directory. The node may run. Raises UsageError and MetadataRecordError."""
+        """The metadata in a node's log directory, even while it runs. Raises UsageError and MetadataRecordError."""
         owner = owner_of(directory)
         files = MetadataFiles.find(directory)
         if owner is None:
@@ -70,7 +70,7 @@ class Backup:
 
     @classmethod
     def read(cls, file: Path) -> Backup:
-        """The content of a file that `write` made. Raises CommandError for any other."""
+        """The content of a file that `write` made. Raises CommandError for any other file."""
         try:
             with tarfile.open(file) as members:
                 content = {member.name: _content(members, member) for member in members.getmembers()}
@@ -87,7 +87,7 @@ class Backup:
             raise CommandError(f"{file} is not a whole backup of barnabas metadata backup: {error}") from None
 
     def write(self, file: Path) -> None:
-        """Replace the file when everything is on disk. Only its owner may read it, because it can have passwords."""
+        """Replace the file when everything is on disk. Only its owner may read it, because it may contain passwords."""
         part = file.with_name(f"{file.name}.part")
         part.unlink(missing_ok=True)
         with open(os.open(part, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600), "wb") as target:
@@ -109,9 +109,9 @@ class Backup:
             os.close(folder)
 
     def restore(self, directory: Path, node_id: int, *, is_broker: bool) -> Path | None:
-        """Give a controller that does not run this metadata. Returns the folder with what it had before, if any.
+        """Restore this metadata to a stopped controller. Returns the folder with its previous metadata, if it had any.
 
-        After a crash, the same call goes on. Until then the controller may refuse to start.
+        After a crash, the same call resumes the restore. Until then the controller may refuse to start.
         """
         voter = self.voters.get(node_id)
         if voter is None:
@@ -137,7 +137,7 @@ class Backup:
 
 
 def losses(backup: MetadataImage, now: MetadataImage) -> Iterator[str]:
-    """What a restore does to the present metadata, as lines for people."""
+    """The changes that a restore would undo, as lines for people."""
     then, present = ({topic.id: topic.name for topic in image.topics} for image in (backup, now))
     created = sorted(name for topic_id, name in present.items() if topic_id not in then)
     deleted = sorted(name for topic_id, name in then.items() if topic_id not in present)

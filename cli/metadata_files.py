@@ -1,4 +1,4 @@
-"""Reads the metadata log and its snapshots from a node's files, also while the node runs. Nothing is changed."""
+"""Reads the metadata log and its snapshots from a node's files, even while the node runs. Nothing is changed."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ class MetadataFiles:
         raise UsageError(f"{path} is neither a snapshot (.checkpoint) nor a segment (.log) of the metadata log")
 
     def records(self) -> Iterator[Place]:
-        """The records of the snapshot, and then those behind it in the log. Raises MetadataRecordError for damage."""
+        """The records of the snapshot, and then those after it in the log. Raises MetadataRecordError for damage."""
         try:
             if self.snapshot is not None:
                 for value in decode_checkpoint(self.snapshot.read_bytes()).records:
@@ -121,7 +121,7 @@ class MetadataFiles:
         return LogFacts(voters, tuple(epochs.items()), timestamp_ms)
 
     def image(self) -> MetadataImage:
-        """The cluster after all of them, which may include records that were never committed."""
+        """The cluster's state after all records, which may include some that were never committed."""
         delta, offset, epoch = MetadataDelta(EMPTY_IMAGE), self.end.offset - 1, self.end.epoch
         for place in self.records():
             delta.replay(place.record)

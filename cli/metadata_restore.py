@@ -1,4 +1,4 @@
-"""`barnabas metadata restore`: checks that nothing runs, says what is lost, asks, and restores one controller."""
+"""`barnabas metadata restore`: checks that no controller runs, shows the losses, asks, and restores one controller."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def restore_controller(file: Path, config: Path, *, ask: bool) -> None:
         raise CommandError(f"cannot restore: {error}") from None
     say(f"{directory} has the metadata up to offset {backup.end.offset}")
     if before is not None:
-        say(f"the metadata from before are in {before}")
+        say(f"the previous metadata is in {before}")
 
 
 def _what_is_lost(backup: Backup, directory: Path) -> list[str]:
@@ -53,5 +53,5 @@ def _what_is_lost(backup: Backup, directory: Path) -> list[str]:
     try:
         found = [*losses(backup.image, MetadataFiles.find(directory).image())]
     except MetadataRecordError as error:
-        return [f"The present metadata cannot be read ({error}), so nobody knows what is lost."]
+        return [f"The current metadata cannot be read ({error}), so there is no way to tell what will be lost."]
     return [f"- {line}" for line in found] or ["Nothing has changed since the backup."]

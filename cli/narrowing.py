@@ -13,9 +13,9 @@ from barnabas.cli.fitting import UNBOUNDED
 
 
 class Narrowing:
-    """Leaves out whole columns where there is not room for all: those that can be spared, in that order.
+    """Drops optional columns, in the given order, until the table fits.
 
-    Its padding must be the same in all columns, which it is not with `pad_edge=False`.
+    The table must have the same padding in all columns, so `pad_edge=False` does not work.
     """
 
     def __init__(self, table: Table, *spare: str) -> None:

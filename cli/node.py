@@ -31,7 +31,7 @@ log = logging.get_logger(__name__)
 
 Handle: TypeAlias = BrokerHandle | ControllerHandle
 
-# What they import late.
+# The modules that nodes import lazily.
 LATE_IMPORTS: Final = ("cramjam", "encodings.idna", "barnabas.server.node_pages")
 
 
@@ -43,12 +43,12 @@ def run_node(
     channel: int | None = None,
     when_ready: Callable[[], None] | None = None,
 ) -> int:
-    """Run a node until it ends or a signal stops it; the exit code.
+    """Run a node until it exits or a signal stops it. Returns the exit code.
 
-    Settings of both roles start a controller and a broker. Without `role` the settings choose, and the variables of
-    Apache Kafka's image count. `channel` is the descriptor of a socket to the node's supervisor: the node sends a byte
-    once it is ready, and stops at the end of file, because then its supervisor is gone. Without a supervisor,
-    `when_ready` is called then.
+    If the settings name both roles, a controller and a broker start. Without `role`, the settings decide, and the
+    variables of the Apache Kafka image apply. `channel` is the descriptor of a socket to the node's supervisor. The
+    node sends a byte on it when it is ready, and stops at end of file, which means that the supervisor is gone. Without
+    a supervisor, the node calls `when_ready` instead of sending the byte.
     """
     try:
         settings = Settings.load(config, overrides=overrides, environment=os.environ, with_kafka_variables=role is None)

@@ -1,4 +1,4 @@
-"""Shared by all nouns: their frame, common options, and the parsing of arguments with a syntax of their own."""
+"""Shared by all nouns: the app class, common options, and parsers for arguments with a special syntax."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ _CommandConfig = Annotated[
     typer.Option(
         "--command-config",
         metavar="FILE",
-        help="A properties file of Kafka's clients: bootstrap.servers, ...",
+        help="A Kafka client properties file: bootstrap.servers, ...",
         show_default=False,
     ),
 ]
@@ -71,12 +71,12 @@ _ACCESS_OPTIONS = {
 
 
 class Noun(typer.Typer):
-    """An app for the commands of one noun. A command that has a parameter `access: Access` gets the options for it. If
-    it also has `registry`, it asks no broker.
+    """An app for the commands of one noun. A command with a parameter `access: Access` gets the connection options. If
+    it also has a `registry` parameter, it talks to no broker and gets no --bootstrap.
     """
 
     def command(self, name: str | None = None, **settings: Any) -> Callable[[F], F]:
-        """As typer's."""
+        """Like typer's decorator, but adds the connection options."""
         register = super().command(name, **{"cls": Verb, **settings})
 
         def add(function: F) -> F:
@@ -87,7 +87,7 @@ class Noun(typer.Typer):
 
 
 def noun(help_text: str | None = None) -> Noun:
-    """An app for the commands of one noun. Help and errors are plain lines, as the rest of the output."""
+    """An app for the commands of one noun. Help and errors are plain lines, like the rest of the output."""
     return Noun(
         cls=Group,
         help=help_text,
@@ -99,7 +99,7 @@ def noun(help_text: str | None = None) -> Noun:
 
 
 def _with_access_options(function: Callable[..., None]) -> Callable[..., None]:
-    """The command as typer is to see it: with the options of `access` instead of it."""
+    """Wrap a command so that typer sees the connection options in place of the `access` parameter."""
     signature = inspect.signature(function, eval_str=True)
     own = [parameter for name, parameter in signature.parameters.items() if name != "access"]
     if len(own) == len(signature.parameters):
@@ -123,7 +123,7 @@ def _with_access_options(function: Callable[..., None]) -> Callable[..., None]:
 
 
 def parse_pairs(texts: Sequence[str] | None, option: str) -> dict[str, str]:
-    """`name=value` arguments by name. UsageError for one without a name or `=`, or with a name again."""
+    """Parse `name=value` arguments. Raises UsageError if a name or `=` is missing, or if a name is repeated."""
     pairs: dict[str, str] = {}
     for text in texts or ():
         name, equals, value = text.partition("=")
@@ -136,7 +136,7 @@ def parse_pairs(texts: Sequence[str] | None, option: str) -> dict[str, str]:
 
 
 def parse_changes(given: Sequence[str] | None, option: str, deleted: Sequence[str] | None) -> dict[str, str | None]:
-    """Settings by name; None for what goes back to its default. UsageError for one that is to be both."""
+    """Settings by name, with None for those that are reset. Raises UsageError if a setting is both set and reset."""
     changes: dict[str, str | None] = {**parse_pairs(given, option)}
     for name in deleted or ():
         if name in changes:
@@ -146,19 +146,19 @@ def parse_changes(given: Sequence[str] | None, option: str, deleted: Sequence[st
 
 
 def parse_assignment(text: str | None) -> list[list[int]]:
-    """Broker ids of each partition, the preferred leader first, from `1:2:3,2:3:1`; [] from nothing."""
+    """Parse `1:2:3,2:3:1` into the broker ids of each partition, preferred leader first. No text gives []."""
     if text is None:
         return []
     assignments = [part.strip().split(":") for part in text.split(",")]
     if not all(broker.strip().isdecimal() for brokers in assignments for broker in brokers):
         raise UsageError(
-            f"--assignment {text!r} is not broker ids such as 1:2,2:1 (partitions by commas, ids by colons)"
+            f"--assignment {text!r} is not broker ids such as 1:2,2:1 (commas separate partitions, colons separate ids)"
         )
     return [[int(broker) for broker in brokers] for brokers in assignments]
 
 
 def parse_places(texts: Sequence[str] | None, option: str = "--topic") -> dict[str, Sequence[int]]:
-    """Topics with partitions from `topic` or `topic:0,2`; no partitions means all of the topic's."""
+    """Parse `topic` or `topic:0,2` into topics with their partitions. No partitions means all of them."""
     places: dict[str, Sequence[int]] = {}
     for text in texts or ():
         topic, colon, numbers = text.partition(":")

@@ -25,9 +25,9 @@ def show_json(value: object) -> None:
 
 
 def show_table(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
-    """Rows under headings; columns of numbers alone stand to the right.
+    """Print rows under headings. Numeric columns are right-aligned.
 
-    At a terminal that is too narrow, cells are broken between words. If that is not enough, a row is a block of lines.
+    If the terminal is too narrow, cells wrap between words. If that is not enough, each row becomes a block of lines.
     """
     cells = [["" if cell is None else _on_one_line(str(cell)) for cell in row] for row in rows]
     room = width_of(sys.stdout)
@@ -45,12 +45,12 @@ def show_table(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None
 
 
 def _rule() -> str:
-    encoding = sys.stdout.encoding or "utf-8"  # StringIO has none, and takes everything
+    encoding = sys.stdout.encoding or "utf-8"  # StringIO has no encoding, and accepts any character
     return "─" if encoding.lower().startswith("utf") else "-"
 
 
 def _on_one_line(text: str) -> str:
-    """Control characters, which would tear a table apart, as Python writes them."""
+    """Escape control characters as Python does, because they would break a table."""
     return text if text.isprintable() else "".join(c if c.isprintable() else ascii(c)[1:-1] for c in text)
 
 
@@ -60,7 +60,7 @@ def _aligned(text: str, width: int, to_the_right: bool) -> str:
 
 
 def _show_blocks(columns: Sequence[str], rows: Iterable[Sequence[str]], width: int) -> None:
-    """A line for each cell that has something, behind the name of its column; after each row an empty one."""
+    """Print each non-empty cell on its own line, after its column's name. A blank line follows each row."""
     margin = max(map(len, columns)) + 2
     for row in rows:
         for column, cell in zip(columns, row, strict=True):
@@ -104,9 +104,9 @@ def show_each(
     show: Callable[[T], None],
     as_json: bool,
 ) -> None:
-    """Several entities: each as `show` does it, or a JSON list of their facts, with the name as `key`.
+    """Show several entities with `show`, or as a JSON list of their facts with the name under `key`.
 
-    Exits with 1 if there is an error in place of any: errors go to standard error, each by itself.
+    Exits with 1 if any of them is an error. Each error goes to standard error.
     """
     if as_json:
         _show_json_of_each(found, key, facts)
@@ -143,6 +143,6 @@ def show_failures(outcomes: Iterable[object]) -> None:
 
 
 def error_json(error: ClientError) -> dict[str, str]:
-    """An error as JSON has it everywhere: `code` is the wire's name of it, or what kind of error it is."""
+    """An error in the JSON form that all commands use. `code` is its name on the wire, or else the kind of error."""
     code = error.code.name if isinstance(error, BrokerError) else type(error).__name__
     return {"code": code, "message": str(error)}

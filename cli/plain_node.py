@@ -1,7 +1,7 @@
 """Starts a node at once if its command line is plain: `barnabas broker --config FILE --override NAME=VALUE`.
 
-typer, which reads all others, takes a quarter of the time until a node is ready. `main` imports this module first, and
-a plain command line never comes back from it: the process becomes the node.
+Other command lines go through typer, which takes a quarter of a node's startup time. `main` imports this module first.
+With a plain command line the import never returns, because the process becomes the node.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _ROLES: Final[dict[str, Role | None]] = {"broker": "broker", "controller": "cont
 
 
 def plain_node(arguments: Sequence[str]) -> list[str] | None:
-    """The command line of the node's program; None if typer must read these arguments of `barnabas`."""
+    """The command line that runs the node, or None if typer must parse these `barnabas` arguments."""
     options = list(zip(arguments[1::2], arguments[2::2], strict=False))
     config = [value for name, value in options if name == "--config"]
     overrides = [value for name, value in options if name == "--override"]
@@ -33,7 +33,7 @@ def plain_node(arguments: Sequence[str]) -> list[str] | None:
     )
     if not is_plain:
         return None
-    from barnabas.cli import lean  # which other commands do not need
+    from barnabas.cli import lean  # other commands do not need it
 
     return lean.node_command(_ROLES[arguments[0]], Path(config[0]), overrides)
 

@@ -46,7 +46,7 @@ class AcksOption(Enum):
 
 
 ACKS: Final[Mapping[AcksOption, Acks]] = {AcksOption.ALL: "all", AcksOption.LEADER: 1, AcksOption.NOBODY: 0}
-"""As the producer has them."""
+"""The producer's value for each choice."""
 
 
 class CompressionOption(Enum):
@@ -68,7 +68,7 @@ class Target:
     headers: tuple[Header, ...]
     partition: int | None
     blank_lines: bool = True
-    """Whether lines without anything are records too."""
+    """Whether empty lines are records too."""
 
 
 @app.command()
@@ -94,17 +94,22 @@ def produce(
     ] = None,
     schema: Annotated[
         str | None,
-        typer.Option(metavar="FILE|latest", help="Values are JSON, written with this schema, or the topic's latest."),
+        typer.Option(
+            metavar="FILE|latest",
+            help="Values are JSON. Encode them with this schema file, or with the topic's latest schema.",
+        ),
     ] = None,
     schema_registry: Registry = None,
     acks: Annotated[
         AcksOption, typer.Option(help="Replicas that must have a record before it is acknowledged.")
     ] = AcksOption.ALL,
-    compression: Annotated[CompressionOption, typer.Option(help="Of batches.")] = CompressionOption.NONE,
+    compression: Annotated[
+        CompressionOption, typer.Option(help="Compression type for batches.")
+    ] = CompressionOption.NONE,
     *,
     access: Access,
 ) -> None:
-    """Write records: each line of standard input is one. Exit code 0 says that all of them are acknowledged."""
+    """Write records, one from each line of standard input. Exit code 0 means that all of them were acknowledged."""
     if as_json and (key_separator is not None or headers or null is not None):
         raise UsageError("--json lines have their own keys, headers and nulls; leave out the options for text")
     try:
@@ -156,12 +161,12 @@ async def _produce(
 
 
 async def write_lines(producer: Producer, target: Target, progress: Progress) -> int:
-    """Write what comes from standard input, in its order; returns how many records it was.
+    """Write the lines of standard input in order. Returns the number of records.
 
-    `progress` is told how many bytes of it are written.
+    `progress` gets the number of input bytes that have been written.
 
-    What has come is waited for before more is read: so nothing piles up, and what fails at a terminal is said at once.
-    Lines before a bad one are written.
+    Each chunk must be acknowledged before the next is read. That way nothing piles up, and a user at a terminal sees a
+    failure at once. Lines before a bad line are written.
     """
     number = blank = read_bytes = 0
     async with aclosing(stdin_lines()) as chunks:
@@ -179,7 +184,7 @@ async def write_lines(producer: Producer, target: Target, progress: Progress) ->
                     bad = CommandError(f"line {number}: {error}; the lines before it are written")
                     break
             for receipt in receipts:
-                if receipt.ended:  # spares a turn of the event loop for each record
+                if receipt.ended:  # saves a turn of the event loop for each record
                     receipt.result()
                 else:
                     await receipt.wait()

@@ -8,19 +8,19 @@ from contextlib import contextmanager
 from typing import Final
 
 Progress = Callable[[int], None]
-"""Told how much is done: of the same unit as the total."""
+"""Called with the amount done, in the same unit as the total."""
 
 _STEPS: Final = 1000
 
 
 def is_watched(*, prints: bool) -> bool:
-    """Whether a bar would be seen and disturb nobody; `prints`: the work writes to standard output meanwhile."""
+    """Whether a bar would be visible and not mix with other output. `prints`: the work writes to standard output."""
     return sys.stderr.isatty() and not (prints and sys.stdout.isatty())
 
 
 @contextmanager
 def progress_bar(title: str, total: int, *, watched: bool) -> Iterator[Progress]:
-    """A bar that is gone in the end. Unless it is `watched`, what it is told goes nowhere."""
+    """A bar that disappears at the end. Unless `watched` is true, updates are ignored."""
     if not watched:
         yield lambda done: None
         return

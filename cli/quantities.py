@@ -28,7 +28,7 @@ def parse_bytes(text: str, option: str) -> int:
 
 
 def bytes_text(count: float) -> str:
-    """An amount for people: three digits at most before the point, one after it if that says something."""
+    """An amount for people, with at most three digits before the decimal point, and one after it if useful."""
     power = 0
     while power + 1 < len(_NAMES) and count >= 999.95:
         count /= 1000

@@ -29,7 +29,7 @@ def quorum() -> None:
 
 @app.command()
 def describe(as_json: AsJson = False, *, access: Access) -> None:
-    """Show who leads the quorum, who votes, who follows, and how far each is behind."""
+    """Show the quorum's leader, voters and observers, and the lag of each."""
     found = with_admin(access, lambda admin: admin.describe_quorum())
     if as_json:
         show_json(_json(found))
@@ -46,7 +46,7 @@ def add(
     *,
     access: Access,
 ) -> None:
-    """Make a running controller a voter, also in the place of one that has lost its disk."""
+    """Make a running controller a voter. It can replace a voter that has lost its disk."""
     name, at, address = controller.partition("@")
     try:
         parse_host_port(address)
@@ -66,7 +66,7 @@ def remove(
     *,
     access: Access,
 ) -> None:
-    """Take its vote from a controller, running or not. It is refused if the others have no majority."""
+    """Remove a controller from the voters, running or not. Refused if the other voters have no majority."""
     directory = with_admin(access, lambda admin: remove_voter(admin, controller, access.timeout))
     done = Done(f"controller {controller} has no vote any more", {"voter": False, "directory_id": directory})
     show_outcomes({str(controller): done}, as_json=as_json)
@@ -93,7 +93,7 @@ def _end(replica: QuorumReplica) -> int | None:
 
 
 def _behind(found: QuorumDescription, replica: QuorumReplica) -> int | None:
-    """Records that the leader has and this node lacks; None if one of the two is not known."""
+    """The number of records that the leader has and this node lacks. None if either end offset is unknown."""
     end = next((_end(each) for each in found.voters if each.id == found.leader_id), None)
     own = _end(replica)
     return None if end is None or own is None else max(end - own, 0)

@@ -71,7 +71,7 @@ def set_(
     *,
     access: Access,
 ) -> None:
-    """Set quotas, such as `producer_byte_rate=10MB --user orders`. Each broker applies them for itself."""
+    """Set quotas, such as `producer_byte_rate=10MB --user orders`. Each broker enforces them separately."""
     entity = _entity((user, user_defaults), (client, client_defaults), (ip, ip_defaults))
     values = dict(map(_parse, quotas))
     for name in values:
@@ -86,7 +86,7 @@ def set_(
 @app.command()
 def remove(
     quotas: Annotated[
-        list[str] | None, typer.Argument(metavar="[QUOTA]...", show_default=False, help="Without any, all of them.")
+        list[str] | None, typer.Argument(metavar="[QUOTA]...", show_default=False, help="Default: all quotas.")
     ] = None,
     user: _User = None,
     client: _Client = None,
@@ -98,7 +98,7 @@ def remove(
     *,
     access: Access,
 ) -> None:
-    """Remove quotas. The defaults count again, if there are any."""
+    """Remove quotas. The defaults apply again, if there are any."""
     entity = _entity((user, user_defaults), (client, client_defaults), (ip, ip_defaults))
 
     async def run(admin: Admin) -> dict[str, None]:
@@ -121,9 +121,9 @@ async def _alter(admin: Admin, entity: QuotaEntity, quotas: Mapping[str, float |
 
 
 def _entity(*choices: tuple[str | None, bool]) -> QuotaEntity:
-    """Of each kind the name, and whether its defaults were chosen."""
+    """Build the entity from each kind's name, and whether that kind's defaults were chosen."""
     if not any(name is not None or defaults for name, defaults in choices):
-        raise UsageError("say for whom, as in --user orders or --client-defaults")
+        raise UsageError("name a user, client id or address, as in --user orders or --client-defaults")
     if any(name is not None and defaults for name, defaults in choices):
         raise UsageError("a name and the defaults of the same kind exclude each other")
     return QuotaEntity(*("" if defaults else name for name, defaults in choices))

@@ -1,9 +1,13 @@
-"""Records as lines, both ways: what `barnabas produce` reads and `barnabas consume` prints.
+"""Converts between records and lines: the input of `barnabas produce` and the output of `barnabas consume`.
 
-Two forms. Text: `key SEPARATOR value`, either part left out where it is not asked for, before them the headers as
-`name=value,name=value` and a tab. It is for people; a value with a newline or a header with a comma does not survive
-it. JSON: an object a line, and every record survives: what is not UTF-8 is in base64, under a name of its own.
-What `consume` prints with some options, `produce` reads with the same ones.
+The text form is `key SEPARATOR value`. A part that was not asked for is left out. Headers come first, as
+`name=value,name=value` and a tab. This form is for people: it cannot represent a value with a newline or a header with
+a comma.
+
+The JSON form has one object per line, and can represent every record. Data that is not UTF-8 is in base64, under a
+separate field name.
+
+With the same options, `produce` reads the lines that `consume` prints.
 """
 
 from __future__ import annotations
@@ -31,7 +35,7 @@ class BadLine(CommandError):
 
 @dataclass(frozen=True, slots=True)
 class LineRecord:
-    """A record as a line has it. `partition` and `timestamp` (ms) are None where the line does not say.
+    """The record in a line. `partition` and `timestamp` (ms) are None if the line does not give them.
 
     A value that is not bytes was decoded with a schema, and is printed as JSON.
     """
@@ -45,14 +49,14 @@ class LineRecord:
 
 @dataclass(frozen=True, slots=True)
 class TextForm:
-    """`key_separator`: None for lines without a key. `null`: the text that stands for no key and no value, if any."""
+    """`key_separator`: None for lines without a key. `null`: the text that stands for a null key or value, if any."""
 
     key_separator: bytes | None = None
     headers: bool = False
     null: bytes | None = None
 
     def parse(self, line: bytes) -> LineRecord:
-        """The record of a line, which is without its newline. BadLine for one that lacks a part."""
+        """Parse a line, given without its newline. Raises BadLine if a part is missing."""
         headers: Sequence[Header] = ()
         if self.headers:
             text, tab, line = line.partition(HEADERS_END)
@@ -107,9 +111,9 @@ def parse_separator(text: str) -> bytes:
 
 
 def parse_json(line: bytes, *, has_schema: bool = False) -> LineRecord:
-    """The record of a JSON line as `json_line` makes it; topic and offset are read over. BadLine for anything else.
+    """Parse a JSON line in the format of `json_line`, ignoring topic and offset. Raises BadLine for anything else.
 
-    `has_schema`: the value is any JSON, and its text is returned.
+    With `has_schema`, the value may be any JSON, and its text is returned.
     """
     try:
         found = json.loads(line.decode())

@@ -1,4 +1,4 @@
-"""`barnabas registry`: a schema registry as a process of its own, beside any Kafka."""
+"""`barnabas registry`: a schema registry as a process of its own, for any Kafka cluster."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 
 def run(config: Path, overrides: Sequence[str], *, channel: int | None = None) -> int:
-    """Run it until a signal stops it; the exit code. `channel`: see `barnabas.cli.supervised`."""
+    """Run the registry until a signal stops it. Returns the exit code. For `channel`, see `barnabas.cli.supervised`."""
     try:
         given = _read(config, overrides)
         settings = read_settings(given)

@@ -1,8 +1,8 @@
 """Reads tables from text files, as people and spreadsheets write them. The names of the columns are known beforehand.
 
-Cells are separated by commas, semicolons or tabs: by whichever gives rows of the right length. A header may name the
-columns, in any order; without one their order is the known one. Lines that are empty or begin with # are passed over,
-and so is a title above the header.
+Cells are separated by commas, semicolons or tabs, whichever gives rows of the right length. A header may name the
+columns in any order. Without a header, they must be in the known order. Empty lines, lines that begin with #, and a
+title above the header are skipped.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from barnabas.protocol.dataclass import dataclass
 _SEPARATORS: Final = ",;\t"
 _COMMENT: Final = re.compile(r"(?:^|\s)\s*#.*")
 _SPREADSHEET: Final = re.compile(r"\"?sep=.\"?", re.IGNORECASE)
-"""How a file tells a spreadsheet its separator."""
+"""The line with which a file declares its separator to a spreadsheet."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +45,7 @@ class _Line:
 
 
 def read_rows(path: Path, columns: Sequence[str], *, optional: Sequence[str] = ()) -> list[Row]:
-    """The rows of a file that has these columns; the `optional` ones, where it has them, come first.
+    """The rows of a file that has these columns. The `optional` columns come first, if it has them.
 
     UsageError says which line cannot be read, and why.
     """
@@ -82,7 +82,7 @@ def _split(path: Path, text: str, separator: str) -> list[_Line]:
 def _header(
     path: Path, lines: Sequence[_Line], columns: Sequence[str], optional: Sequence[str]
 ) -> tuple[int, Sequence[str] | None]:
-    """The first row, and the names of its cells. None without a header."""
+    """The index of the first data row, and the column names. The names are None if there is no header."""
     for index, line in enumerate(lines):
         names = _headings(line.cells, [*columns, *optional])
         if all(column in names for column in columns):
@@ -96,7 +96,7 @@ def _header(
 
 
 def _headings(cells: Sequence[str], known: Sequence[str]) -> Sequence[str]:
-    """The known column that each cell means: the one of that name, or else `Topic name`, `new-offset`."""
+    """Match each cell to a known column, by its exact name or else by one of its words (`Topic name`, `new-offset`)."""
     exact = {cell.lower() for cell in cells}
 
     def meant(cell: str) -> str:

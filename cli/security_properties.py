@@ -1,7 +1,7 @@
-"""Translates the security settings in properties files of Kafka's clients to our client's.
+"""Translates the security settings in Kafka client properties files to our client's settings.
 
-Stores are PEM files, PKCS12 stores or PEM text. Of `sasl.jaas.config` the user and the password are taken. What is not
-understood is refused: a command that talks otherwise than it was told to would be a trap.
+Stores are PEM files, PKCS12 stores or PEM text. The user and the password come from `sasl.jaas.config`. Unsupported
+settings are refused, because a command must not connect differently from how it was configured.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _IGNORED: Final = frozenset(
         "security.providers",
     }
 )
-"""They say how Java does it; OpenSSL's own defaults are safe."""
+"""These settings tune Java's TLS implementation. OpenSSL's own defaults are safe."""
 
 
 def security_settings(path: Path, properties: Mapping[str, str]) -> SecuritySettings:
@@ -74,7 +74,7 @@ def _key(settings: SecuritySettings, value: str) -> None:
 
 
 def _keystore_password(settings: SecuritySettings, value: str) -> None:
-    """In a PKCS12 store, the key has the same one."""
+    """In a PKCS12 store, the key has the same password as the store."""
     settings.setdefault("ssl_key_password", value)
 
 
@@ -83,7 +83,7 @@ def _key_password(settings: SecuritySettings, value: str) -> None:
 
 
 def _type(settings: SecuritySettings, value: str) -> None:
-    """The format of a file can be seen in the file."""
+    """Ignored, because the format is detected from the file."""
 
 
 def _identification(settings: SecuritySettings, value: str) -> None:
@@ -118,7 +118,7 @@ def _kerberos_service(settings: SecuritySettings, value: str) -> None:
 
 def _login_handler(settings: SecuritySettings, value: str) -> None:
     if not value.endswith(".OAuthBearerLoginCallbackHandler"):
-        raise ValueError(f"{value} is a class of Java's; there is only the OAuthBearerLoginCallbackHandler here")
+        raise ValueError(f"{value} is a Java class; only OAuthBearerLoginCallbackHandler is supported")
 
 
 def _urlencode(settings: SecuritySettings, value: str) -> None:

@@ -29,19 +29,19 @@ T = TypeVar("T")
 HOW_TO_START: Final = "`barnabas dev` starts a cluster on this machine; --bootstrap names another one"
 _REFUSED: Final = os.strerror(errno.ECONNREFUSED)
 _SILENCE_SECONDS: Final = 1.0
-"""Until somebody who waits for an answer begins to wonder."""
+"""Seconds without an answer before the user is told about the wait."""
 _NEWS_SECONDS: Final = 0.3
-"""Until all brokers of a cluster that is well know of a new topic."""
+"""Time for all brokers of a healthy cluster to learn of a new topic."""
 
 
 def in_trio(work: Callable[..., Awaitable[T]], *arguments: Any) -> T:
-    """Run `work` in an event loop of its own. Ctrl-C arrives where it waits, never in the middle of anything else."""
+    """Run `work` in an event loop of its own. Ctrl-C takes effect only at an await."""
     return trio.run(work, *arguments, restrict_keyboard_interrupt_to_checkpoints=True)
 
 
 @asynccontextmanager
 async def telling(client: Admin | Producer | Consumer | Cluster, access: Access) -> AsyncIterator[None]:
-    """Say on standard error if no broker has answered after a second; the client goes on trying meanwhile."""
+    """Print a note on standard error if no broker has answered after a second. The client keeps trying."""
     async with Background() as nursery:
         nursery.start_soon(_tell, client, access)
         yield
@@ -80,9 +80,9 @@ def with_admin(access: Access, work: Callable[[Admin], Awaitable[T]]) -> T:
 
 
 async def find_topic(cluster: Cluster, name: str) -> TopicView:
-    """A topic and its partitions. BrokerError if there is none.
+    """A topic and its partitions. Raises BrokerError if it does not exist.
 
-    That is said at once: the client itself asks for some seconds, and so long nobody waits for a typing mistake.
+    The error comes at once. The client itself would retry for several seconds, which is too long to wait for a typo.
     """
     view = await cluster.refresh([name])
     if name not in view.topics or view.topics[name].error == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:

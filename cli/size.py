@@ -22,10 +22,10 @@ app = noun()
 @app.command()
 def size(
     throughput: Annotated[
-        str | None, typer.Option(metavar="BYTES", help="Peak rate of producing: 50MB. Or use --messages.")
+        str | None, typer.Option(metavar="BYTES", help="Peak produce rate per second, such as 50MB. Or use --messages.")
     ] = None,
     messages: Annotated[
-        float | None, typer.Option(metavar="NUMBER", min=0.001, help="Peak number of messages a second.")
+        float | None, typer.Option(metavar="NUMBER", min=0.001, help="Peak number of messages per second.")
     ] = None,
     message_size: Annotated[str, typer.Option(metavar="BYTES", help="Size of a message with its key.")] = "1kB",
     retention: Annotated[str, typer.Option(metavar="DURATION", help="How long to keep records: 12h, 7d.")] = "7d",
@@ -35,29 +35,29 @@ def size(
         int, typer.Option(min=1, metavar="NUMBER", help="Members of one group that read at the same time.")
     ] = 1,
     compression: Annotated[
-        float, typer.Option(min=1, metavar="NUMBER", help="Ratio of compression: 4 is a quarter of the size.")
+        float, typer.Option(min=1, metavar="NUMBER", help="Compression ratio: 4 means a quarter of the size.")
     ] = 1.0,
     growth: Annotated[
         float, typer.Option(min=1, metavar="NUMBER", help="Growth to plan for: 2 is twice the load.")
     ] = 1.0,
     partition_throughput: Annotated[
-        str, typer.Option(metavar="BYTES", help="Bytes a second into one partition.")
+        str, typer.Option(metavar="BYTES", help="Bytes per second that one partition can take.")
     ] = "10MB",
     consumer_throughput: Annotated[
-        str, typer.Option(metavar="BYTES", help="Bytes a second that one consumer reads.")
+        str, typer.Option(metavar="BYTES", help="Bytes per second that one consumer can read.")
     ] = "10MB",
-    broker_disk: Annotated[str, typer.Option(metavar="BYTES", help="Of one broker.")] = "2TB",
+    broker_disk: Annotated[str, typer.Option(metavar="BYTES", help="Disk space of one broker.")] = "2TB",
     broker_network: Annotated[
-        str, typer.Option(metavar="BYTES", help="Network of a broker in each direction; 125MB is 1 Gbit/s.")
+        str, typer.Option(metavar="BYTES", help="A broker's bandwidth in each direction; 125MB is 1 Gbit/s.")
     ] = "125MB",
-    segment_size: Annotated[str, typer.Option(metavar="BYTES", help="As segment.bytes.")] = "1GiB",
+    segment_size: Annotated[str, typer.Option(metavar="BYTES", help="Segment size, as in segment.bytes.")] = "1GiB",
     fill: Annotated[
-        float, typer.Option(min=0.1, max=1, metavar="NUMBER", help="Usable part of disk and network.")
+        float, typer.Option(min=0.1, max=1, metavar="NUMBER", help="Usable fraction of disk and network.")
     ] = 0.7,
     spare: Annotated[int, typer.Option(min=0, metavar="NUMBER", help="Brokers that may be down.")] = 1,
     as_json: AsJson = False,
 ) -> None:
-    """Calculate the partitions, disk, network and brokers that a load needs, and show how.
+    """Calculate the partitions, disk, network and brokers that a load needs, and show the formulas.
 
     `barnabas perf` measures what a partition and a consumer can do on your machines.
     """

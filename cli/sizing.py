@@ -9,8 +9,8 @@ With T the bytes produced a second, C the compression ratio, R the replication f
     network out  T / C x growth x (R - 1 + G)    leaders to followers and to each group
     brokers      the most that disk, network or the number of replicas asks for, and spare ones, but never fewer than R
 
-A broker that is away leaves its work to the others, therefore the spare ones. Each result carries its formula with the
-numbers in it, so that whoever doubts it can follow.
+Spare brokers are needed because the others take over the work of a broker that is down. Each result carries its formula
+with the numbers filled in, so that the user can check it.
 """
 
 from __future__ import annotations
@@ -40,9 +40,9 @@ class Load:
     consumers: int = 1
     """Members of the largest group that should read at the same time."""
     compression: float = 1.0
-    """Ratio of compression: 4 is a quarter of the size."""
+    """Compression ratio: 4 means a quarter of the size."""
     growth: float = 1.0
-    """The expected load in relation to the current one."""
+    """The expected load relative to the current one."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,14 +56,14 @@ class Capacity:
     broker_replicas: int = 4000
     segment_bytes: int = 1 << 30
     fill: float = 0.7
-    """The part of a disk, and of a network, that may be used."""
+    """The fraction of disk space and network bandwidth that may be used."""
     spare: int = 1
     """Brokers that may be down."""
 
 
 @dataclass(frozen=True, slots=True)
 class Figure:
-    """One result: a number, and how it came about."""
+    """One result: a number, and its formula."""
 
     value: float
     formula: str
@@ -169,7 +169,7 @@ def _share(whole: Figure, count: int, of: str, text: Callable[[float], str]) -> 
 
 
 def _ceil(number: float) -> int:
-    """Rounded up, but for what is only a floating-point error above a whole number."""
+    """Round up, but ignore a floating-point error just above a whole number."""
     return math.ceil(round(number, 9))
 
 

@@ -1,4 +1,4 @@
-"""One look at a cluster: brokers, topics, where logs end, what groups have committed. `doctor` and `top` judge it."""
+"""A snapshot of a cluster for `doctor` and `top`: brokers, topics, log end offsets, and committed offsets."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _GROUPS_AT_ONCE: Final = 8
 _GROUPS_SECONDS: Final = 3.0
 _GONE: Final = frozenset({ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID})
 _WITH_OFFSETS: Final = frozenset({"classic", "consumer", "streams", ""})
-"""Types of groups that commit offsets; brokers of before KIP-848 tell no type."""
+"""The group types that commit offsets. Brokers from before KIP-848 report no type."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,13 +45,13 @@ class Snapshot:
                 yield (topic.name, number), topic.partitions[number]
 
     def lag(self, group: str) -> int:
-        """How many offsets are ahead of what the group has committed, in all."""
+        """The group's total lag, in offsets."""
         return sum(max(self.ends.get(place, offset) - offset, 0) for place, offset in self.committed[group].items())
 
 
 @dataclass(frozen=True, slots=True)
 class BrokerShare:
-    """A broker and what it holds of some partitions; `listener` is None where the cluster does not tell it."""
+    """A broker and its share of some partitions. `listener` is None if the cluster does not report it."""
 
     id: int
     listener: str | None
@@ -78,10 +78,11 @@ def share_of(broker: BrokerDescription, partitions: Iterable[PartitionView]) -> 
 
 
 async def take(admin: Admin, *, cluster: ClusterDescription | None = None, without: Collection[int] = ()) -> Snapshot:
-    """Look at everything once. ClientError if the cluster itself cannot be asked; its parts may fail alone.
+    """Take one snapshot. Raises ClientError if the cluster cannot be reached. Individual parts may fail without an
+    error.
 
-    `cluster` if it was just described. `without`: brokers that do not answer: what only they know is left out, and
-    groups have but a few seconds.
+    Pass `cluster` if it was just described. `without` has the brokers that do not answer. Data that only they have is
+    left out, and group requests get only a few seconds.
     """
     taken = trio.current_time()
     cluster = cluster or await admin.describe_cluster()

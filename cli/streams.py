@@ -14,15 +14,16 @@ from barnabas.cli.failures import CommandError
 from barnabas.cli.line_cutter import LineCutter
 
 _CHUNK_BYTES: Final = 256 * 1024
-# More than a record may have in any sane cluster; a file without newlines must not fill the memory.
+# Larger than any record in any sane cluster; a file without newlines must not fill the memory.
 _MAX_LINE_BYTES: Final = 256 * 1024 * 1024
 
 
 async def stdin_lines() -> AsyncGenerator[list[bytes], None]:
-    """The lines of standard input without their newlines, as many at a time as have come; never none.
+    """Yield the lines of standard input without their newlines, in non-empty lists of as many as have arrived.
 
-    Reads the descriptor in a thread: epoll refuses files, and O_NONBLOCK would hit all who share a terminal. Python's
-    own buffer is passed by, because a thread that is left behind while it reads would hold the buffer's lock.
+    A thread reads the descriptor, because epoll refuses files and O_NONBLOCK would affect every process that shares the
+    terminal. Python's own buffer is bypassed, because a thread that is abandoned during a read would hold the buffer's
+    lock.
     """
     descriptor, cutter = sys.stdin.fileno(), LineCutter()
     try:
@@ -35,12 +36,14 @@ async def stdin_lines() -> AsyncGenerator[list[bytes], None]:
         if lines := cutter.finish():
             yield lines
     except UnicodeDecodeError:
-        raise CommandError("standard input begins as UTF-16 and does not go on so; save it as UTF-8") from None
+        raise CommandError("standard input begins as UTF-16 but is not valid UTF-16; save it as UTF-8") from None
 
 
 async def write_stdout(lines: Iterable[bytes]) -> None:
-    """Write all of it, past Python's own buffer. While whoever reads standard output does not go on reading, this waits
-    in a thread: so the cluster is still answered meanwhile, and Ctrl-C ends the waiting. BrokenPipeError.
+    """Write all lines, bypassing Python's own buffer. Raises BrokenPipeError.
+
+    If the reader of standard output stalls, this waits in a thread. The client can then still talk to the cluster, and
+    Ctrl-C ends the wait.
     """
     await trio.to_thread.run_sync(_write_all, sys.stdout.fileno(), b"".join(lines), abandon_on_cancel=True)
 
@@ -52,13 +55,13 @@ def _write_all(descriptor: int, data: bytes) -> None:
 
 
 def stdin_bytes() -> int | None:
-    """How long standard input is, if that is known: it is a file."""
+    """The size of standard input if it is a file, otherwise None."""
     found = os.fstat(sys.stdin.fileno())
     return found.st_size if stat.S_ISREG(found.st_mode) else None
 
 
 def stdout_path() -> str:
-    """The file that standard output goes to, where the system tells."""
+    """The file that standard output goes to, if the system reports it."""
     try:
         return os.readlink("/proc/self/fd/1")
     except OSError:
@@ -66,7 +69,7 @@ def stdout_path() -> str:
 
 
 def leave_stdout() -> None:
-    """Nobody reads standard output any more: let what is still buffered go nowhere, without an error at the exit."""
+    """Discard buffered output after the reader of standard output has gone, so that there is no error at exit."""
     nowhere = os.open(os.devnull, os.O_WRONLY)
     os.dup2(nowhere, sys.stdout.fileno())
     os.close(nowhere)

@@ -1,4 +1,4 @@
-"""What a process does for the supervisor that forked it, such as `barnabas dev`. They share a channel: see
+"""How a process talks to the supervisor that forked it, such as `barnabas dev`. For the channel that they share, see
 `barnabas.cli.dev.processes`.
 """
 
@@ -22,5 +22,5 @@ async def watch_supervisor(channel: int, stop: StopRequest) -> None:
 
 def tell_supervisor(channel: int) -> None:
     """Say that this process is ready."""
-    with contextlib.suppress(OSError):  # the supervisor is gone: its other end tells that
+    with contextlib.suppress(OSError):  # the supervisor is gone; `watch_supervisor` notices that
         os.write(channel, b"r")

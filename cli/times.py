@@ -11,7 +11,7 @@ _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 def parse_datetime(text: str, option: str = "--to-datetime") -> int:
-    """Milliseconds since 1970, 0 for what was before it. UsageError names the option."""
+    """Milliseconds since 1970, or 0 for an earlier time. UsageError names the option."""
     try:
         time = datetime.fromisoformat(text.strip())
     except ValueError:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from barnabas.client import Admin
     from barnabas.client.delegation_tokens_admin import DelegationToken
 
-app = noun("Tokens with which programs log in as their owner, for a limited time.")
+app = noun("Tokens that let programs log in as their owner for a limited time.")
 
 _Id = Annotated[str, typer.Argument(metavar="ID", show_default=False)]
 
@@ -27,11 +27,14 @@ _Id = Annotated[str, typer.Argument(metavar="ID", show_default=False)]
 @app.command()
 def create(
     owner: Annotated[
-        str | None, typer.Option(metavar="USER", help="Whom the token stands for.", show_default="you")
+        str | None, typer.Option(metavar="USER", help="The user that the token logs in as.", show_default="you")
     ] = None,
     renewer: Annotated[list[str] | None, typer.Option(metavar="USER", help="Another user who may renew it.")] = None,
     lifetime: Annotated[
-        str | None, typer.Option(metavar="DURATION", help="Afterwards it cannot be renewed.", show_default="as set")
+        str | None,
+        typer.Option(
+            metavar="DURATION", help="Maximum lifetime. The token cannot be renewed beyond it.", show_default="as set"
+        ),
     ] = None,
     as_json: AsJson = False,
     *,
@@ -67,7 +70,7 @@ def list_(as_json: AsJson = False, *, access: Access) -> None:
 
 @app.command()
 def renew(token: _Id, as_json: AsJson = False, *, access: Access) -> None:
-    """Let a token count longer."""
+    """Extend a token's validity."""
 
     async def run(admin: Admin) -> float:
         return await admin.renew_delegation_token(await _password(admin, token))
@@ -76,12 +79,12 @@ def renew(token: _Id, as_json: AsJson = False, *, access: Access) -> None:
     if as_json:
         show_json({"id": token, "expires": _time(end)})
     else:
-        say(f"token {token} counts until {_time(end)}")
+        say(f"token {token} is valid until {_time(end)}")
 
 
 @app.command()
 def end(token: _Id, as_json: AsJson = False, *, access: Access) -> None:
-    """End a token now. Connections that are open stay until its time."""
+    """Expire a token now. Connections that use it stay open until its original expiry time."""
 
     async def run(admin: Admin) -> None:
         await admin.end_delegation_token(await _password(admin, token))

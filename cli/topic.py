@@ -84,7 +84,7 @@ def describe(
     *,
     access: Access,
 ) -> None:
-    """Show topics with the settings they were given and their partitions. Without a name, all topics."""
+    """Show topics with their partitions and config overrides. Without a name, show all topics."""
     found = with_admin(access, lambda admin: fetch_topics(admin, topics or None))
     show_descriptions(found, as_json=as_json)
 
@@ -97,7 +97,7 @@ def delete(
     *,
     access: Access,
 ) -> None:
-    """Delete topics with all their records, for good."""
+    """Permanently delete topics and all their records."""
     deleted = with_admin(access, lambda admin: admin.delete_topics(topics))
     outcomes: dict[str, Done | BrokerError] = {}
     for name, error in deleted.items():
@@ -127,7 +127,7 @@ def alter(
     *,
     access: Access,
 ) -> None:
-    """Give topics more partitions, or other settings."""
+    """Add partitions to topics, or change their settings."""
     change = _change(partitions, assignment, config, delete_config)
 
     show_outcomes(with_admin(access, lambda admin: _alter(admin, topics, change)), as_json=as_json)
@@ -136,20 +136,25 @@ def alter(
 @app.command()
 def trim(
     topics: Annotated[list[str], typer.Argument(metavar="TOPIC[:PARTITION,...]", show_default=False)],
-    to_latest: Annotated[bool, typer.Option("--to-latest", help="All records that there are now.")] = False,
-    to_offset: Annotated[int | None, typer.Option(metavar="OFFSET", min=0, help="All before this offset.")] = None,
+    to_latest: Annotated[bool, typer.Option("--to-latest", help="All current records.")] = False,
+    to_offset: Annotated[
+        int | None, typer.Option(metavar="OFFSET", min=0, help="All records before this offset.")
+    ] = None,
     to_datetime: Annotated[
-        str | None, typer.Option(metavar="TIME", help="All before that time: 2026-01-31T12:00:00[+01:00], else UTC.")
+        str | None,
+        typer.Option(
+            metavar="TIME", help="All records before this time: 2026-01-31T12:00:00[+01:00]. Default zone: UTC."
+        ),
     ] = None,
     by_duration: Annotated[
-        str | None, typer.Option(metavar="DURATION", help="All that are older: 90s, 15m, 6h, 7d, PT1H30M.")
+        str | None, typer.Option(metavar="DURATION", help="All records older than this: 90s, 15m, 6h, 7d, PT1H30M.")
     ] = None,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask, also at a terminal.")] = False,
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask, even at a terminal.")] = False,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
-    """Delete the oldest records of topics, for good."""
+    """Permanently delete the oldest records of topics."""
     if to_latest + sum(each is not None for each in (to_offset, to_datetime, by_duration)) != 1:
         raise UsageError("which records? Give one of --to-latest, --to-offset, --to-datetime, --by-duration")
     target = parse_target(latest=to_latest, offset=to_offset, datetime_text=to_datetime, duration_text=by_duration)
@@ -181,7 +186,7 @@ def _change(
 
 
 async def _alter(admin: Admin, names: Sequence[str], change: _Change) -> dict[str, Done | BrokerError]:
-    """Settings first: of a topic whose settings are refused, nothing is changed."""
+    """Change the settings first, so that a topic whose settings are refused stays unchanged."""
     refused: dict[str, BrokerError | None] = dict.fromkeys(names)
     facts: dict[str, Any] = {}
     if change.configs:

@@ -1,4 +1,4 @@
-"""`barnabas topic trim`: which records go, and deleting them."""
+"""`barnabas topic trim`: finds the records to delete, and deletes them."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class Trim:
 
     @property
     def offsets(self) -> int:
-        """How many offsets go. Some may have no record, such as those of transactions' markers."""
+        """The number of offsets that are deleted. Some may have no record, such as those of transaction markers."""
         return self.after - self.before
 
 
@@ -42,7 +42,7 @@ async def plan(admin: Admin, wanted: Mapping[str, Sequence[int]], target: Target
 
 
 def confirm(trims: Sequence[Trim]) -> None:
-    """Ask at a terminal whether these records are to go. CommandError if not."""
+    """At a terminal, ask whether to delete these records. Raises CommandError if the answer is no."""
     offsets, partitions = sum(each.offsets for each in trims), sum(each.offsets > 0 for each in trims)
     if not offsets or not at_terminal():
         return
@@ -52,7 +52,7 @@ def confirm(trims: Sequence[Trim]) -> None:
 
 
 def at_terminal() -> bool:
-    """Whether somebody can answer a question."""
+    """Whether a user is there to answer a question."""
     return sys.stdin.isatty()
 
 

@@ -15,7 +15,7 @@ from barnabas.protocol.dataclass import dataclass
 
 @dataclass(frozen=True, slots=True)
 class DescribedTopic:
-    """A topic and the settings that it was given itself."""
+    """A topic and its config overrides."""
 
     topic: TopicDescription
     configs: Mapping[str, str | None]
@@ -45,7 +45,7 @@ def _with_configs(
 
 
 def show_list(topics: Sequence[TopicDescription], *, as_json: bool) -> None:
-    """One line a topic."""
+    """Print a line for each topic."""
     summaries = [_summary(topic) for topic in topics]
     if as_json:
         show_json(summaries)
@@ -61,7 +61,7 @@ def show_list(topics: Sequence[TopicDescription], *, as_json: bool) -> None:
 
 
 def show_descriptions(found: Mapping[str, DescribedTopic | ClientError], *, as_json: bool) -> None:
-    """Everything about each topic; exits with 1 if there is none of some name."""
+    """Print everything about each topic. Exits with 1 if a topic does not exist."""
     show_each(found, key="name", facts=_facts, show=_show, as_json=as_json)
 
 

@@ -40,7 +40,7 @@ def list_transactions(
     *,
     access: Access,
 ) -> None:
-    """List transactional ids, who coordinates them, and in which state they are."""
+    """List transactional ids with their coordinators and states."""
     longer_than_ms = -1 if longer_than is None else parse_duration(longer_than, "--longer-than")
     found = with_admin(
         access,
@@ -58,7 +58,7 @@ def describe(
     *,
     access: Access,
 ) -> None:
-    """Show transactional ids with their producers, and what their present transactions have written to."""
+    """Show transactional ids with their producers, and the partitions in their current transactions."""
     found = with_admin(access, lambda admin: admin.describe_transactions(transactional_ids))
     show_descriptions(found, now_ms=_now_ms(), as_json=as_json)
 
@@ -67,22 +67,25 @@ def describe(
 def find_hanging(
     topic: Annotated[
         list[str] | None,
-        typer.Option("--topic", metavar="TOPIC[:PARTITION,...]", help="Only these. Can be repeated."),
+        typer.Option(
+            "--topic", metavar="TOPIC[:PARTITION,...]", help="Only these topics or partitions. Can be repeated."
+        ),
     ] = None,
     broker: Annotated[int | None, typer.Option(metavar="ID", help="Only partitions that this broker leads.")] = None,
     longer_than: Annotated[
         str,
         typer.Option(
-            metavar="DURATION", help="Without a record for longer than that; at least transaction.max.timeout.ms."
+            metavar="DURATION", help="Minimum time since the last record. Use at least transaction.max.timeout.ms."
         ),
     ] = "15m",
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
-    """Find transactions that are open in partitions but not known to their coordinators: nobody will end them.
+    """Find hanging transactions: open in a partition, but unknown to their coordinator.
 
-    Readers of committed records wait there for ever. `barnabas transaction abort` ends them.
+    They never end by themselves, so read_committed consumers wait at them forever. `barnabas transaction abort` ends
+    them.
     """
     wanted = parse_places(topic)
     older_than_ms = parse_duration(longer_than, "--longer-than")
@@ -107,15 +110,18 @@ def abort(
         int | None,
         typer.Option(metavar="OFFSET", min=0, help="The transaction's first offset, as find-hanging shows it."),
     ] = None,
-    producer_id: Annotated[int | None, typer.Option(metavar="ID", min=0, help="Whose it is.")] = None,
+    producer_id: Annotated[
+        int | None, typer.Option(metavar="ID", min=0, help="The id of the transaction's producer.")
+    ] = None,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
-    """Abort transactions: by their ids, or one that hangs by its partition.
+    """Abort transactions by transactional id, or a hanging transaction by its partition.
 
-    By ids: what they have open is aborted, and their producers can do nothing more until they are started anew.
-    By --topic with --start-offset or --producer-id: the abort is written to that partition, past the coordinator.
+    With ids, their open transactions are aborted, and their producers are fenced until they restart. With --topic and
+    either --start-offset or --producer-id, the abort marker is written directly to that partition, bypassing the
+    coordinator.
     """
     if topic is None:
         if not transactional_ids or start_offset is not None or producer_id is not None:
@@ -146,7 +152,7 @@ def _one_place(text: str) -> Place:
 
 
 async def _places(admin: Admin, wanted: Mapping[str, Collection[int]], broker: int | None) -> list[Place]:
-    """The partitions to look at. BrokerError of a topic that does not exist."""
+    """The partitions to check. Raises BrokerError if a topic does not exist."""
     topics = await admin.describe_topics(wanted) if wanted else {t.name: t for t in await admin.list_topics()}
     places: list[Place] = []
     for name, topic in topics.items():
@@ -176,7 +182,7 @@ async def _abort_hanging(
         raise producers
     producer = _find(producers, start_offset, owner)
     if producer is None:
-        which = f"begins at offset {start_offset}" if owner is None else f"is of producer id {owner}"
+        which = f"begins at offset {start_offset}" if owner is None else f"belongs to producer id {owner}"
         raise CommandError(
             f"no transaction that is open in {what} {which}; `barnabas transaction find-hanging` shows those that hang"
         )

@@ -1,4 +1,4 @@
-"""How transactions are shown: the list, each with what it has written to, and those that hang."""
+"""Prints transactions: the list, each transaction with its partitions, and the hanging ones."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from barnabas.client.errors import ClientError
 
 
 def show_list(found: Sequence[TransactionListing], *, as_json: bool) -> None:
-    """One line a transactional id."""
+    """Print a line for each transactional id."""
     if as_json:
         show_json(
             [
@@ -64,7 +64,7 @@ def _facts(each: TransactionDescription) -> dict[str, Any]:
 
 
 def show_hanging(found: Sequence[HangingTransaction], *, now_ms: int, as_json: bool) -> None:
-    """A line a transaction and partition; exits with 1 if there are some, so that a script can watch."""
+    """Print a line for each transaction and partition. Exits with 1 if there are any, for monitoring scripts."""
     if as_json:
         show_json([_hanging_json(each) for each in found])
     elif not found:

@@ -44,15 +44,15 @@ def list_(as_json: AsJson = False, *, access: Access) -> None:
 def set_(
     name: _Name,
     mechanism: Annotated[str, typer.Option(help="SCRAM-SHA-256 or SCRAM-SHA-512.")] = "SCRAM-SHA-512",
-    iterations: Annotated[int, typer.Option(min=4096, max=16384, help="More make guessing slower.")] = 4096,
+    iterations: Annotated[int, typer.Option(min=4096, max=16384, help="More iterations make guessing slower.")] = 4096,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
-    """Give a user a password, or another one. It is asked for, or read from the first line of standard input."""
+    """Set or change a user's password. Prompts for it, or reads it from the first line of standard input."""
 
     async def run(admin: Admin) -> None:
-        await admin.describe_users()  # nobody types a password for a cluster that does not answer
+        await admin.describe_users()  # check that the cluster answers before asking for a password
         await admin.set_password(name, _password(name), mechanism=mechanism, iterations=iterations)
 
     with_admin(access, run)
@@ -70,7 +70,7 @@ def _password(name: str) -> str:
 
 @app.command()
 def remove(name: _Name, as_json: AsJson = False, *, access: Access) -> None:
-    """Take all passwords of a user away. Connections that are open stay."""
+    """Remove all of a user's passwords. Open connections stay open."""
 
     async def run(admin: Admin) -> list[str]:
         found = (await admin.describe_users([name]))[name]

@@ -1,4 +1,4 @@
-"""`barnabas quorum add` and `remove`: gives a controller its vote, or takes it away.
+"""`barnabas quorum add` and `remove`: adds a controller to the voters, or removes it.
 
 A controller that has just started may still lack a part of the metadata, and another change may not be complete yet.
 The cluster refuses until then, so both commands try again for as long as `--timeout` says.
@@ -17,14 +17,14 @@ from barnabas.protocol.errors import ErrorCode
 
 _RETRY_SECONDS: Final = 0.25
 _FOLLOWING_SECONDS: Final = 1.0
-"""Until a new leader has heard from everybody that follows it."""
+"""Time for a new leader to hear from all its followers."""
 
 
 async def add_voter(admin: Admin, controller: int, address: str, patience: float) -> str:
     """Make the controller a voter. Returns its directory id.
 
-    If it was one before it lost its disk, the voter with the old directory goes first. BrokerError if the controller
-    does not follow the metadata log, or if the cluster refuses.
+    If it was a voter before it lost its disk, the voter with the old directory is removed first. Raises BrokerError if
+    the controller does not follow the metadata log, or if the cluster refuses.
     """
     quorum = await admin.describe_quorum()
     end = trio.current_time() + _FOLLOWING_SECONDS
@@ -50,14 +50,14 @@ async def add_voter(admin: Admin, controller: int, address: str, patience: float
                 raise
             added = _with_id((await admin.describe_quorum()).voters, controller)
             if added is None or added.directory_id != directory_id:
-                raise  # or else an earlier try took effect after its time was over
+                raise  # otherwise an earlier attempt took effect after it timed out
 
     await _insist(add, patience)
     return directory_id
 
 
 async def remove_voter(admin: Admin, controller: int, patience: float) -> str:
-    """Take its vote from the controller. Returns its directory id. BrokerError if the cluster refuses."""
+    """Remove the controller from the voters. Returns its directory id. Raises BrokerError if the cluster refuses."""
     voter = _with_id((await admin.describe_quorum()).voters, controller)
     if voter is None:
         raise BrokerError(ErrorCode.VOTER_NOT_FOUND, f"controller {controller}")

@@ -1,6 +1,6 @@
 """Shared by controllers and brokers: listeners, connections, dispatch, HTTP endpoints, settings, logging, timers,
 metrics.
 
-Imported by `controller` and `broker`; knows `client`, `raft`, `storage`, `metadata`, `net` and `protocol`, never its
-users.
+`controller` and `broker` import this package, and it never imports them. It uses `client`, `raft`, `storage`,
+`metadata`, `net` and `protocol`.
 """

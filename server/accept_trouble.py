@@ -1,4 +1,4 @@
-"""Logs now and then that a listener cannot accept connections, and lets it try again after a pause."""
+"""Logs periodically that a listener cannot accept connections, and makes it pause before it tries again."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ _TOO_MANY_FILES: Final = (errno.EMFILE, errno.ENFILE)
 
 
 class AcceptTrouble:
-    """One listener's trouble; `name` is for the log. Clients that are not accepted wait in the system's queue."""
+    """One listener's accept failures. `name` is for the log. Unaccepted clients wait in the system's queue."""
 
     def __init__(self, name: str) -> None:
         self._name = name
         self._said_at = -math.inf
 
     async def wait_out(self, error: OSError | MemoryError) -> None:
-        """The listener has just failed to accept."""
+        """Log a failed accept if a log line is due, and pause."""
         now = trio.current_time()
         if now >= self._said_at + _SAY_AGAIN_SECONDS:
             self._said_at = now

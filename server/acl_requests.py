@@ -23,7 +23,7 @@ def filter_of(asked: DescribeAclsRequest | DeleteAclsRequest.DeleteAclsFilter) -
 
 
 def check_filter(wanted: AclFilter) -> None:
-    """WireError if the filter has a number that this release does not know."""
+    """Raise WireError if the filter has a code that this release does not know."""
     if wanted.resource == AclResource.UNKNOWN or wanted.pattern == AclPattern.UNKNOWN:
         raise WireError(ErrorCode.INVALID_REQUEST, "Unknown patternFilter.")
     if wanted.operation == AclOperation.UNKNOWN or wanted.permission == AclPermission.UNKNOWN:

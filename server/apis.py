@@ -3,8 +3,8 @@
 To add an API, write its line here, and a module for its handler:
 - `broker/handlers/NAME.py` or `controller/handlers/NAME.py` has `make_handler(parts)`, which is called with the first
   request;
-- what the active controller decides is a function `handle_API` in `controller/NAME.py`. Controllers have the same
-  handler for all of these (`decide`), and so have brokers for those that they forward (`forward`).
+- if the active controller decides the request, `controller/NAME.py` has a function `handle_API`. Controllers use
+  one handler for all these APIs (`decide`), and brokers use one for all APIs that they forward (`forward`).
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ class Served:
     forwarded: bool = False
     """Whether brokers may forward clients' requests to the active controller."""
     tells_of_brokers: bool = False
-    """The answer needs no replicas, but depends on which brokers there are."""
+    """The answer needs no replicas, but depends on the list of brokers."""
     controller_versions: tuple[int | None, int | None] = (None, None)
-    """The first and last versions that controllers serve, if these are not all."""
+    """The first and last versions that controllers serve, if they do not serve all versions."""
     extended: tuple[str, str] | None = None
     """The module in `protocol` and the class of the request, if Barnabas adds fields to those of Apache Kafka."""
 

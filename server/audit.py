@@ -1,8 +1,8 @@
 """The audit log of a node: to a file (`barnabas.audit.log.file`), and from brokers to a topic (`barnabas.audit.topic`).
 
-Requests never wait for it. Lines gather in memory until the file or the topic has taken those before them. If there are
-too many, lines are dropped, and a line says how many. A broker tells of what its clients ask for. A controller tells of
-its own refusals, and of clients that connect to it.
+Requests never wait for it. Lines queue in memory until the file or the topic has taken the earlier ones. If too many
+are queued, lines are dropped, and a line says how many. A broker logs its clients' requests. A controller logs its own
+refusals, and the requests of clients that connect to it directly.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ _PAUSE_SECONDS: Final = 1.0
 
 
 class Outlet:
-    """Lines on their way to one place. If that takes long, others do not wait."""
+    """The queue of lines for one destination. A slow destination does not hold up the others."""
 
     def __init__(self, line_of: Callable[[dict[str, Any]], bytes], most_lines: int = _MOST_LINES) -> None:
         self._line_of: Final = line_of
@@ -55,7 +55,7 @@ class Outlet:
         self._news = trio.Event()
 
     def add(self, line: bytes) -> None:
-        """Take the line, unless too many wait."""
+        """Queue the line, unless the queue is full."""
         if len(self._lines) >= self._most:
             self._dropped += 1
             return
@@ -75,7 +75,7 @@ class Outlet:
                 try:
                     await sink(lines)
                 except (OSError, ClientError) as error:
-                    if str(error) != trouble:  # once, and not each second
+                    if str(error) != trouble:  # log it once, not every second
                         trouble = str(error)
                         log.error("audit log cannot be written", reason=trouble)
                     await trio.sleep(_PAUSE_SECONDS)
@@ -98,20 +98,20 @@ class AuditLog:
         self._to_topic: Final = None if self._topic is None else Outlet(self._line)
 
     def refused(self, request: Request[Any], action: Action) -> None:
-        """The sender may not do this."""
+        """Log that the sender may not perform this action."""
         self._add(refusal(request, action))
 
     def login_refused(self, connection: Connection, refusal: LoginRefused) -> None:
-        """Somebody could not log in."""
+        """Log a failed login."""
         self._add(login_refusal(connection, refusal))
 
     def noting(self, key: ApiKey, handler: Handler) -> Handler:
-        """The same handler, with a line for each request that changes the cluster."""
+        """Wrap the handler so that it logs a line for each request that changes the cluster."""
         if key not in ACTS:
             return handler
 
         def note(request: Request[Any]) -> None:
-            if request.principal is request.connection.principal:  # otherwise the broker that forwards it has a line
+            if request.principal is request.connection.principal:  # otherwise the forwarding broker logs it
                 request.amend(lambda answer: self._add(act(request, answer)))
 
         async def handle_soon(request: Request[Any]) -> None:
@@ -142,13 +142,13 @@ class AuditLog:
                 await self._environment.threads(partial(_append, path, b"".join(lines)))
 
             try:
-                await write([])  # a wrong path is told at the start, and not at the first refusal
+                await write([])  # report a wrong path at startup, not at the first refusal
             except OSError as error:
                 log.error("audit log cannot be written", reason=str(error))
             await self._to_file.run(write)
 
     async def write_topic(self, address: str, network: Network) -> None:
-        """Write to the topic. `network` reaches the listener of brokers at this address."""
+        """Write to the topic. `network` reaches the inter-broker listener at this address."""
         topic, outlet = self._topic, self._to_topic
         if topic is None or outlet is None:
             return

@@ -53,10 +53,10 @@ ACTS: Final = frozenset(
         ApiKey.OFFSET_DELETE,
     }
 )
-"""The APIs with which somebody changes the cluster, and not only their own records or offsets."""
+"""The APIs that change the cluster, and not only the client's own records or offsets."""
 
 _MOST_CHARACTERS: Final = 8192
-"""Of what was asked for."""
+"""The maximum length of the `asked` field."""
 _HIDDEN: Final = frozenset({"value", "timeout_ms"})
 _ACL_WORDS: Final[dict[str, type[IntEnum]]] = {
     "resource_type": AclResource,
@@ -69,14 +69,14 @@ _ACL_WORDS: Final[dict[str, type[IntEnum]]] = {
 
 
 def refusal(request: Request[Any], action: Action) -> dict[str, Any]:
-    """Somebody asked for something that they may not do."""
+    """The event for a request that was not authorized."""
     operation, resource, name = action
     told = {"operation": text_of(operation), "resource": text_of(resource), "name": name}
     return {"event": "refused", **_sender(request), **told}
 
 
 def login_refusal(connection: Connection, refused: LoginRefused) -> dict[str, Any]:
-    """Somebody could not log in. The user is the name that the client has given."""
+    """The event for a failed login. The user is the name that the client gave."""
     return {
         "event": "login-refused",
         "user": f"User:{refused.user}" if refused.user else "",
@@ -88,7 +88,7 @@ def login_refusal(connection: Connection, refused: LoginRefused) -> dict[str, An
 
 
 def act(request: Request[Any], answer: Any) -> dict[str, Any]:
-    """Somebody changed the cluster, or tried to: `errors` are those in the answer."""
+    """The event for a change or attempted change to the cluster. `errors` lists the errors in the answer."""
     words = _ACL_WORDS if request.body.API_KEY in (ApiKey.CREATE_ACLS, ApiKey.DELETE_ACLS) else {}
     asked: Any = _contents(request.body, words)
     if len(json.dumps(asked)) > _MOST_CHARACTERS:
@@ -127,4 +127,4 @@ def _fields(struct: Struct, words: dict[str, type[IntEnum]]) -> Iterator[tuple[s
         elif isinstance(value, list) and value and not isinstance(value[0], bytes | memoryview):
             yield name, [_contents(item, words) if isinstance(item, Struct) else item for item in value]
         elif value and (isinstance(value, float) or (isinstance(value, str | int) and name not in _HIDDEN)):
-            yield name, value  # a float is a quota, and no secret
+            yield name, value  # a float is a quota, not a secret

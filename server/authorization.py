@@ -1,4 +1,4 @@
-"""Reads who may do everything, and whether ACLs are checked at all, from a node's settings.
+"""Reads the super users from a node's settings, and whether ACLs are checked at all.
 
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:node;User:admin
@@ -28,7 +28,7 @@ ALLOW_WITHOUT_ACL: Final = "allow.everyone.if.no.acl.found"
 
 
 def authorizer(settings: Settings) -> Authorizer | None:
-    """None if everybody may do everything. SettingsError if the settings name another authorizer, or no principals."""
+    """None if everybody may do everything. Raises SettingsError for an unknown authorizer or a malformed principal."""
     name = settings.str(CLASS_NAME)
     if not name:
         return None
@@ -64,8 +64,8 @@ def permission_guard(
     are_known: Callable[[], bool],
     audit: AuditLog | None = None,
 ) -> Guard | None:
-    """The guard before the handlers of a node. `image` returns the newest metadata, and `are_known` whether they have
-    the ACLs. None if everybody may do everything, and nobody wants to know.
+    """The guard in front of a node's handlers. `image` returns the newest metadata, and `are_known` returns whether it
+    has the ACLs yet. None if there is neither an authorizer nor an audit log.
     """
     found, noting = authorizer(settings), None if audit is None else audit.noting
     if found is None:

@@ -1,4 +1,5 @@
-"""Logins with OAUTHBEARER (RFC 7628): the client shows a token (JWT, RFC 7519) that another server has signed. A core.
+"""Logins with OAUTHBEARER (RFC 7628): the client presents a token (JWT, RFC 7519) that another server has signed. A
+core.
 
 client   n,,^Aauth=Bearer TOKEN^A^A           ^A is the byte 1
 server   nothing, if the token is good. Or {"status":"invalid_token"}, to which the client answers ^A
@@ -31,7 +32,7 @@ class BadToken(ValueError):
 
 
 class KeysAreOld(Exception):
-    """The issuer's keys should be read before this token is judged: await `refresh`, and answer the message again."""
+    """The issuer's keys should be reloaded first. Await `refresh`, and then answer the message again."""
 
     def __init__(self, refresh: Callable[[], Awaitable[None]]) -> None:
         super().__init__()
@@ -45,17 +46,17 @@ class TokenRules:
     issuer: str | None = None
     """None accepts every issuer."""
     audiences: frozenset[str] = frozenset()
-    """One of them must be named. Empty accepts every audience."""
+    """The token must name one of these. If this is empty, every audience is accepted."""
     clock_skew: float = 30.0
     subject: str = "sub"
     """The claim with the user's name."""
     scope: str = "scope"
     scopes: frozenset[str] = frozenset()
-    """All of them must be there."""
+    """The token must have all of these."""
     needs_issue_time: bool = True
 
     def check(self, claims: Claims, now: float) -> tuple[str, float]:
-        """The user's name, and the end of the token. Raises BadToken."""
+        """The user's name, and the token's expiry time. Raises BadToken."""
         end = _time(claims, "exp")
         if end is None:
             raise BadToken("it has no exp")
@@ -88,13 +89,13 @@ def _time(claims: Claims, name: str) -> float | None:
 
 
 def _texts(claims: Claims, name: str) -> list[str]:
-    """A claim that is one text or a list of them."""
+    """Read a claim that is a string or a list of strings."""
     value = claims.get(name)
     return [each for each in (value if isinstance(value, list) else [value]) if isinstance(each, str)]
 
 
 def unsigned_claims(token: str) -> Claims:
-    """The claims of a token that nobody has signed (`alg` is none). Raises BadToken."""
+    """The claims of an unsigned token (`alg` is none). Raises BadToken."""
     try:
         header, claims, signature = token.split(".")
         found = [json.loads(base64.urlsafe_b64decode(part + "=" * (-len(part) % 4))) for part in (header, claims)]
@@ -106,10 +107,10 @@ def unsigned_claims(token: str) -> Claims:
 
 
 class BearerExchange:
-    """One message with the token, and after a refusal another one."""
+    """One message with the token. After a refusal, the client sends a second message."""
 
     def __init__(self, read: Callable[[str], Claims], rules: TokenRules) -> None:
-        """`read` checks the signature. It raises BadToken, or KeysAreOld, which goes on to the caller of `answer`."""
+        """`read` checks the signature. It raises BadToken, or KeysAreOld, which `answer` passes to its caller."""
         self._read: Final = read
         self._rules: Final = rules
         self._refused = ""

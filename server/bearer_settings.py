@@ -1,4 +1,4 @@
-"""A listener's settings for OAUTHBEARER, and a node's own tokens for the listeners of others."""
+"""A listener's settings for OAUTHBEARER, and the tokens with which a node logs in to other nodes."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ class BearerSettings:
         return value / (1000 if name.endswith("ms") else 1)
 
     def options(self) -> Mapping[str, str]:
-        """Those of `sasl.jaas.config`. Nothing of it is required."""
+        """The options in `sasl.jaas.config`. All of them are optional."""
         name = "sasl.jaas.config"
         text = self._settings.free_text(f"listener.name.{self._listener.lower()}.{BEARER.lower()}.{name}")
         try:
@@ -89,7 +89,7 @@ class BearerSettings:
 
 
 def token_check(settings: Settings, listener: str) -> tuple[Reader, TokenRules]:
-    """How tokens are read at this listener, and which are accepted. SettingsError if that is not clear."""
+    """How this listener reads tokens, and which it accepts. Raises SettingsError if the settings are unclear."""
     own = BearerSettings(settings, listener)
     handler = (own.text(_HANDLER) or "").rpartition(".")[2]
     if handler == _UNSIGNED:
@@ -115,7 +115,7 @@ def token_check(settings: Settings, listener: str) -> tuple[Reader, TokenRules]:
         if not own.value(expected) and not own.value(allowed):
             text = f"is required with {_KEYS}, or {allowed}=true: tokens for other services would be accepted"
             raise own.mistake(expected, text)
-    from barnabas.server.token_keys import TokenKeys  # with all of cryptography
+    from barnabas.server.token_keys import TokenKeys  # imports all of cryptography
 
     audiences = own.value("sasl.oauthbearer.expected.audience")
     assert isinstance(audiences, list)

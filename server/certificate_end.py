@@ -1,4 +1,4 @@
-"""When a certificate ends: the one field of it that Python's `ssl` tells only of the other side's certificate.
+"""Reads a certificate's expiry time. Python's `ssl` reports it only for the peer's certificate.
 
 A certificate is nested values in DER: a tag, a length, the content.
 
@@ -18,7 +18,7 @@ _SHORT_YEAR: Final = 0x17
 
 
 def certificate_end(pem: str) -> float:
-    """The end of the first certificate in the text, in seconds since 1970. ValueError if there is none."""
+    """The expiry time of the first certificate in the text, in seconds since 1970. ValueError if there is none."""
     found = _PEM.search(pem)
     if found is None:
         raise ValueError("no certificate")

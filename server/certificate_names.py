@@ -13,7 +13,7 @@ from typing import Final, TypeAlias
 from barnabas.protocol.dataclass import dataclass
 
 Subject: TypeAlias = Iterable[Iterable[tuple[str, str]]]
-"""As `ssl.SSLObject.getpeercert` has it under `subject`."""
+"""The format of `subject` in `ssl.SSLObject.getpeercert`."""
 
 _SHORT: Final = {
     "commonName": "CN",
@@ -30,7 +30,7 @@ _EMAIL: Final = "1.2.840.113549.1.9.1"
 _IA5_STRING: Final = 0x16
 _RULE: Final = re.compile(r"\s*(?:DEFAULT|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?))\s*(?:,|$)")
 _IN_JAVA: Final = re.compile(r"\\(.)|\$(\d)|\\$")
-"""`$1` is a group, and a backslash takes the next character as it is."""
+"""`$1` is a group, and a backslash escapes the next character."""
 
 
 def distinguished_name(subject: Subject) -> str:
@@ -60,7 +60,7 @@ class Rule:
     case: str = ""
 
     def apply(self, name: str) -> str | None:
-        """The user's name, or None if the rule is not for this subject."""
+        """The user's name, or None if the rule does not match this subject."""
         if self.pattern is None:
             return name
         if not self.pattern.fullmatch(name):
@@ -103,6 +103,6 @@ def _rule(pattern: str, replacement: str, case: str) -> Rule:
 
 
 def user_name(subject: Subject, rules: Sequence[Rule]) -> str | None:
-    """The user's name by the first rule that is for the subject. None: the user cannot log in."""
+    """The user's name by the first rule that matches the subject. None: the user cannot log in."""
     name = distinguished_name(subject)
     return next((found for rule in rules if (found := rule.apply(name)) is not None), None)

@@ -1,9 +1,9 @@
-"""Lets requests of clients fail because a test wants it: with an error, late, never, or with a closed connection.
+"""Makes client requests fail for tests: with an error, a late answer, no answer, or a closed connection.
 
     failures.add(ChosenFailure(ApiKey.PRODUCE, error=ErrorCode.NOT_LEADER_OR_FOLLOWER, times=2, topic="orders"))
 
-Only the APIs that should fail get another handler, and only until it has happened. So nothing else pays for this.
-Requests of other nodes never fail.
+Only the APIs that should fail get another handler, and only until the failure has happened. Other requests pay nothing
+for this. Requests from other nodes never fail.
 """
 
 from __future__ import annotations
@@ -30,8 +30,8 @@ _OF_A_NODE: Final = re.compile(r"(broker|controller|quorum)-\d+")
 
 @dataclass(slots=True, eq=False)
 class ChosenFailure:
-    """A failure that a test chose, and the requests that meet it. By default a request is only answered late, after
-    `delay` seconds.
+    """A failure that a test chose, and the requests that it applies to. By default a request is only answered late,
+    after `delay` seconds.
     """
 
     api: ApiKey | None = None
@@ -62,11 +62,11 @@ class ChosenFailures:
         self._replaced: dict[ApiKey, Api] = {}
 
     def __iter__(self) -> Iterator[ChosenFailure]:
-        """Those that have not happened often enough yet."""
+        """The failures that are still pending."""
         return iter(self._failures)
 
     def add(self, failure: ChosenFailure) -> None:
-        """Let this happen to the next requests."""
+        """Apply this failure to the next requests."""
         self._failures.append(failure)
         for api in list(self._table.apis):
             if api.key not in self._replaced and failure.api in (None, api.key) and api.key is not ApiKey.API_VERSIONS:
@@ -74,7 +74,7 @@ class ChosenFailures:
                 self._table.exchange(replace(api, handler=partial(self._handle, api), is_async=False))
 
     def clear(self) -> None:
-        """Let nothing fail any more."""
+        """Remove all pending failures."""
         self._failures.clear()
         self._put_back()
 
@@ -135,7 +135,7 @@ def _is_incremental(body: Any) -> bool:
 
 
 def _has(value: object, names: set[str | bytes]) -> bool:
-    """Whether one of the names stands anywhere in a message."""
+    """Whether one of the names occurs anywhere in a message."""
     if isinstance(value, Struct):
         return any(_has(getattr(value, name), names) for name, *_ in value.FIELDS)
     if isinstance(value, list | tuple):

@@ -42,7 +42,7 @@ class Subscription:
     match: Mapping[str, Pattern]
 
     def is_for(self, client: Mapping[str, str]) -> bool:
-        """Whether a client with these attributes is asked."""
+        """Whether this subscription applies to a client with these attributes."""
         return all(name in client and pattern.matches(client[name]) for name, pattern in self.match.items())
 
 

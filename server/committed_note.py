@@ -1,8 +1,8 @@
 """A broker's note beside its copy of the metadata log: how far it is committed, and which replicas are in doubt.
 
-The offset shows the broker at its next start whether the controllers went back to an older copy of their log. After
-that, the leaders of some replicas have to be found (`broker/log_doubt.py`), and the note lists those that are not
-settled yet. So a broker that stops meanwhile goes on with these, and doubts no others.
+At its next start, the broker uses the offset to detect whether the controllers went back to an older copy of their log.
+If they did, the leaders of some replicas have to be found (`broker/log_doubt.py`). The note lists the replicas that are
+not settled yet. A broker that stops in the meantime resumes with these replicas, and doubts no others.
 
     0
     2

@@ -1,4 +1,4 @@
-"""Warnings about connections: each at once, and then once a minute for as long as it goes on.
+"""Warnings about connections. Each is logged at once, and then once a minute for as long as the problem lasts.
 
 A client that is refused usually tries again at once, and one that guesses passwords does so all day.
 """
@@ -23,17 +23,17 @@ _MOST_REMEMBERED: Final = 1000
 class _Told:
     at: float
     since: int = 0
-    """How often it has happened since."""
+    """How often it has happened since it was last logged."""
 
 
 class Complaints:
-    """Remembers what the log has about each host."""
+    """Remembers which warnings were logged for each host."""
 
     def __init__(self) -> None:
         self._told: Final[dict[tuple[str, str, str], _Told]] = {}
 
     def warn(self, event: str, *, reason: str, peer: str, **values: object) -> None:
-        """Log it, unless the log has had the same of this host within a minute. `more` counts what was left out."""
+        """Log the warning, unless it was logged for this host in the last minute. `more` counts the skipped ones."""
         key, now = (event, reason, host_of(peer)), trio.current_time()
         told = self._told.get(key)
         if told is not None and now < told.at + _AGAIN_SECONDS:

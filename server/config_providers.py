@@ -34,7 +34,7 @@ class ConfigProviders:
     """The providers that some settings name. It never shows a value."""
 
     def __init__(self, settings: Mapping[str, str], environment: Mapping[str, str] = os.environ) -> None:
-        """ValueError with the reason if they cannot be used."""
+        """Raises ValueError with the reason if the providers cannot be used."""
         self._lookups: dict[str, Lookup] = {}
         for name in filter(None, (part.strip() for part in settings.get(SETTING, "").split(","))):
             class_name = settings.get(f"{SETTING}.{name}.class", "").strip()
@@ -51,7 +51,7 @@ class ConfigProviders:
             self._lookups[name] = make(given, environment)
 
     def resolve(self, text: str) -> str:
-        """The text with the values in place of `${provider:path:key}`. ValueError with the reason if there is none."""
+        """The text with each `${provider:path:key}` replaced. Raises ValueError if a value is missing."""
 
         def value(found: re.Match[str]) -> str:
             lookup = self._lookups.get(found[1])

@@ -1,8 +1,8 @@
-"""One client's connection: frames in, replies out in order. `dispatch` makes requests of the frames.
+"""One client's connection: frames in, replies out in order. `dispatch` turns the frames into requests.
 
 The shell around `FrameReader` and `Pipeline`. One task reads. A reply is sent directly from the call of
-`Request.reply`. Only if the socket does not take all of it, a writer task sends the rest, and ends when the queue is
-empty. A client that does not read its replies, or sends half a frame, holds up only its own connection.
+`Request.reply`. If the socket does not take all of it, a writer task sends the rest, and exits when the queue is empty.
+A client that does not read its replies, or sends half a frame, holds up only its own connection.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class ConnectionContext:
     """The listener's users, if it has SASL."""
     quotas: ClientQuotas | None = None
     memory: RequestMemory | None = None
-    """For the requests of all listeners, if that is limited."""
+    """The memory budget for the requests of all listeners, if there is a limit."""
 
 
 class Connection:
@@ -126,9 +126,9 @@ class Connection:
         self.active_at = trio.current_time()
         """When bytes were last received or sent."""
         self._idle_timer: Timer = context.timers.call_at(self.active_at + limits.max_idle, self._check_idle)
-        self._begun_at = inf  # when the reader has begun a request that is not whole yet
-        self._held = 0  # bytes of `memory` for it
-        self._paused: trio.Event | None = None  # set when the reader may go on
+        self._begun_at = inf  # when the reader began a request that is still incomplete
+        self._held = 0  # bytes of `memory` held for that request
+        self._paused: trio.Event | None = None  # set when the reader may resume
         self._unmute_timer: Timer | None = None
         self._reading = trio.CancelScope()
         self._draining = False
@@ -237,7 +237,7 @@ class Connection:
                 self._close("closed by the client", cause=False)
 
     def mute(self, seconds: float) -> None:
-        """Read no requests for so long, because the client has used more than its quota."""
+        """Read no requests for this many seconds, because the client has used more than its quota."""
         timer, until = self._unmute_timer, trio.current_time() + seconds
         if timer is not None:
             if timer.deadline >= until:
@@ -256,13 +256,13 @@ class Connection:
         self._pipeline.open(slot)
 
     def spawn(self, run: Callable[..., Awaitable[object]], *args: object) -> None:
-        """Run an async handler. It goes on if this connection closes."""
+        """Run an async handler. It keeps running even if this connection closes."""
         self._context.nursery.start_soon(run, *args)
 
     # -- out -----------------------------------------------------------------------------------------------------
 
     def complete(self, slot: Slot, parts: list[Part]) -> None:
-        """Send the reply to an open request when it is its turn. Without parts there is none."""
+        """Send the reply to an open request when its turn comes. No parts means that no reply is sent."""
         if self._pipeline.complete(slot, parts) and not self._writing:
             try:
                 self._send()
@@ -315,7 +315,7 @@ class Connection:
             await self._wait_for_room()
 
     def warn(self, event: str, reason: str, **values: object) -> None:
-        """Log something that this client does wrong, unless it does so all the time."""
+        """Log a client's mistake. Repeated warnings are suppressed."""
         self._context.complaints.warn(event, reason=reason, peer=self.peer, listener=self.listener, **values)
 
     # -- the end -------------------------------------------------------------------------------------------------
@@ -336,7 +336,7 @@ class Connection:
             self._close(f"connection lost: {error.strerror or error}", cause=False)
 
     def starved(self, reason: str) -> None:
-        """Close because this node lacks memory. Other connections go on, because they may need less."""
+        """Close because this node lacks memory. Other connections stay open, because they may need less."""
         if not self.closed:
             self._context.statistics.out_of_memory += 1
             log.error(
@@ -350,7 +350,7 @@ class Connection:
             self._context.memory.give_back(held)
 
     def _check_idle(self) -> None:
-        """Also close a connection that is not idle, but so slow that it would never get anywhere."""
+        """Close an idle connection, and also one that is too slow to complete its login or a request."""
         now, max_idle = trio.current_time(), self._context.limits.max_idle
         if self.login is not None and not self.login.is_done:
             self.close(f"no login within {max_idle:g} s")

@@ -1,7 +1,7 @@
 """The definition of every setting: type, default, legal values. The facts are in `schema/configs.json` (Kafka's) and
 `schema/barnabas.json` (our own, and those of Kafka's authorizer); `metadata.setting_values` reads the texts.
 
-Apache Kafka accepts some values that it fails over later: `schema/limits.json` has limits of our own for those.
+Apache Kafka accepts some values that make it fail later. `schema/limits.json` has our own limits for those settings.
 `schema/unneeded.json` names settings of other releases of Apache Kafka, and of its plugins, that do nothing here.
 """
 
@@ -72,7 +72,7 @@ def is_unneeded(name: str) -> bool:
 
 @cache
 def _unneeded() -> frozenset[str]:
-    """Names. One that ends in a dot stands for all names that begin with it."""
+    """The names of unneeded settings. A name that ends in a dot is a prefix."""
     return frozenset(_read("unneeded.json"))
 
 
@@ -112,7 +112,7 @@ def _default(entry: dict[str, Any]) -> Value:
 
 
 def _without_gaps(value: Value) -> Value:
-    """A list without repetitions, as in Kafka. Raises ValueError if an item is empty, because its meaning would be
+    """A list without duplicates, as in Kafka. Raises ValueError if an item is empty, because its meaning would be
     unclear.
     """
     if not isinstance(value, list):

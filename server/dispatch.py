@@ -2,8 +2,8 @@
 
 A handler that need not wait is a plain function `(Request) -> None`, and costs no task. It calls `request.reply` at
 once, or other code does so later. An `async` handler runs as a task of its listener. Handlers answer protocol errors
-themselves, in the format of their API. If an exception leaves a handler, it is a bug: it is logged, and the connection
-closes.
+themselves, in the format of their API. An exception that escapes from a handler is a bug. It is logged, and the
+connection closes.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ else:
 log = get_logger(__name__)
 
 _KEY_VERSION_ID: Final = Struct(">hhi")
-# librdkafka before 2.9 takes a broker without Produce v0 for one that cannot compress (KAFKA-18659), so Kafka announces
+# librdkafka before 2.9 assumes that a broker without Produce v0 cannot compress (KAFKA-18659), so Kafka announces
 # versions that it refuses.
 _ANNOUNCED_MIN: Final = {ApiKey.PRODUCE: 0}
 _ANY_NODE: Final = -1
@@ -123,7 +123,9 @@ class Request(Slot, Generic[M]):
         self._amendments = [*(self._amendments or ()), change]
 
     def amended(self, message: ResponseMessage | None) -> bool:
-        """Complete the answer. Without one the client cannot be told what was refused, so the connection closes."""
+        """Apply the amendments to the answer. If no answer is sent, the client cannot learn what was refused, so the
+        connection closes.
+        """
         if message is None:
             self.close(f"a part of {self.api.name} was refused, and the client wants no answer")
             return False
@@ -136,7 +138,7 @@ class Request(Slot, Generic[M]):
         self.connection.close(reason)
 
     def give_to(self, api: Api) -> None:
-        """Let the handler of `api` handle the request, when it was read or after it was held back."""
+        """Pass the request to the handler of `api`, either right after it was read or after it was held back."""
         if api.is_async:
             self.connection.spawn(self._run, api)
             return
@@ -193,7 +195,7 @@ class Features:
     epoch: int = -1
     """The metadata offset of the finalised levels, or -1 if it is not known yet."""
     unannounced: frozenset[ApiKey] = frozenset()
-    """APIs that are served, but that clients should not use unasked."""
+    """APIs that are served, but are left out of ApiVersions so that clients do not use them on their own."""
 
 
 class ApiTable:
@@ -233,7 +235,7 @@ class ApiTable:
         min_version: int | None = None,
         max_version: int | None = None,
     ) -> None:
-        """The same, but the handler is made for the first request, because most nodes never need most handlers."""
+        """Like `register`, but creates the handler at the first request. Most nodes never need most handlers."""
 
         def first(request: Request) -> None:
             api.handler = handler = make()
@@ -249,7 +251,7 @@ class ApiTable:
         return before
 
     def exchange_features(self, features: Callable[[], Features]) -> Callable[[], Features]:
-        """Report these features from now on. Returns what reported them before."""
+        """Report these features from now on. Returns the previous function."""
         before, self._features = self._features, features
         return before
 
@@ -356,7 +358,7 @@ def _login_handler(name: str) -> Handler:
 
 
 def _take_bare(connection: Connection, login: Login, frame: memoryview) -> None:
-    """A message of SASL without a header. The answer has none either, and no place for an error."""
+    """Handle a SASL message without a header. The answer has no header either, and no field for an error."""
     from barnabas.server.bearer import KeysAreOld
     from barnabas.server.sasl import LoginRefused
 
@@ -377,7 +379,7 @@ def _take_bare(connection: Connection, login: Login, frame: memoryview) -> None:
 
 
 async def _close_later(connection: Connection, seconds: float, reason: str) -> None:
-    """A refusal that comes late makes guessing slow."""
+    """Delay the refusal, to slow down password guessing."""
     await trio.sleep(seconds)
     connection.close(reason)
 
@@ -385,8 +387,9 @@ async def _close_later(connection: Connection, seconds: float, reason: str) -> N
 def register_handlers(
     table: ApiTable, node: Literal["broker", "controller"], parts: Any, guard: Guard | None = None
 ) -> None:
-    """Register everything that this kind of node serves according to `server/apis.py`, and logins. `parts` has what the
-    handlers need. `guard` puts permissions before a handler. Without it everybody may do everything.
+    """Register everything that this kind of node serves according to `server/apis.py`, and logins. `parts` has the
+    handlers' dependencies. `guard` puts a permission check in front of each handler. Without it everybody may do
+    everything.
     """
     for api_key, handler in _LOGIN.items():
         table.register_late(api_key, partial(_login_handler, handler))

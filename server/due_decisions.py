@@ -1,8 +1,8 @@
 """Makes decisions when they are due, for the active controller and for every shard of a coordinator.
 
-A replicated machine says when something is due next (`next_deadline`), and decides one thing each time it is asked.
-For example, three members of a group fell silent at once: the timer rings, and the loop asks three times. Each decision
-goes through the log like that of a request.
+A replicated machine says when something is due next (`next_deadline`), and decides one thing each time it is asked. For
+example, if three members of a group time out together, the timer fires once and the loop asks three times. Each
+decision goes through the log like that of a request.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from barnabas.server.timers import Timer, TimerSource
 
 _RETRY_SECONDS: Final = 0.1
-"""The pause after a refused decision. Probably this node is losing the lead, or too few replicas are in sync."""
+"""The pause after a refused decision. Probably this node is losing leadership, or too few replicas are in sync."""
 _AT_ONCE: Final = 100
 """The number of decisions in a row before other work gets its turn."""
 _TURN_SECONDS: Final = 0.001
@@ -46,7 +46,7 @@ class DueDecisions:
 
     def look(self) -> None:
         """Make sure that the timer is not later than the next deadline. It may be earlier, so it need not be set again
-        for each heartbeat that moves a deadline back.
+        for each heartbeat that postpones a deadline.
         """
         if self._is_deciding:
             return
@@ -60,7 +60,7 @@ class DueDecisions:
             self._timer = self._timers.call_at(deadline, self._time_passed)
 
     def stop(self) -> None:
-        """Make no more decisions by time until the next `look`."""
+        """Make no more decisions on deadlines until the next `look`."""
         if self._timer is not None:
             self._timer.cancel()
 
@@ -74,7 +74,7 @@ class DueDecisions:
         self.look()
 
     def _decide_while_due(self, now: float) -> float:
-        """Make all decisions that are due. Returns when to look at the next deadline."""
+        """Make all decisions that are due. Returns when to check the next deadline."""
         for _ in range(_AT_ONCE):
             if self._next_deadline() > now:
                 return now

@@ -1,4 +1,4 @@
-"""A node's listeners and the addresses that it tells others (`listeners`, `advertised.listeners` and more), in Kafka's
+"""A node's listeners and the addresses that it advertises (`listeners`, `advertised.listeners` and more), in Kafka's
 notation.
 
 A listener has a name; `listener.security.protocol.map` says which security protocol the name stands for.
@@ -38,7 +38,7 @@ class ListenerAddress:
         return _PROTOCOLS.index(self.protocol)
 
     def registered_as(self, listener: Callable[..., T]) -> T:
-        """The listener as `listener`, the message of a registration, says it."""
+        """This listener as a registration message of type `listener`."""
         return listener(name=self.name, host=self.host, port=self.port, security_protocol=self.security_protocol)
 
 
@@ -89,7 +89,7 @@ def advertised_listeners(settings: Settings, bound: Mapping[str, int], host_name
 
 
 def security_protocol(settings: Settings, listener: str) -> str | None:
-    """The protocol of a listener's name, even if another node has the listener. None if there is none."""
+    """The protocol for a listener name, even if the listener is on another node. None if the name has no protocol."""
     return _protocol_map(settings).get(listener)
 
 

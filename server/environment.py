@@ -25,16 +25,16 @@ _THREAD_RETRY: Final = 0.05
 
 
 class Threads(Protocol):
-    """Runs work that may wait for the disk, beside the event loop. It always runs to its end, even if the caller is
-    cancelled.
+    """Runs work that may wait for the disk, beside the event loop. The work always runs to completion, even if the
+    caller is cancelled.
     """
 
     async def __call__(self, work: Callable[[], T], /) -> T: ...
 
 
 async def in_thread(work: Callable[[], T], /) -> T:
-    """Run the work in one of trio's threads. If the system gives no thread for a while, the event loop does it, and
-    waits for the disk.
+    """Run the work in one of trio's threads. If no thread is available for a while, the event loop does the work itself
+    and blocks on the disk.
     """
     began = False
 
@@ -61,7 +61,7 @@ async def in_thread(work: Callable[[], T], /) -> T:
 
 
 class WatchedThreads:
-    """Runs work as `threads` does, and knows what is under way."""
+    """Runs work as `threads` does, and tracks the work in progress."""
 
     def __init__(self, threads: Threads) -> None:
         self._threads = threads
@@ -77,7 +77,7 @@ class WatchedThreads:
             ended.set()
 
     async def wait_for_all(self) -> None:
-        """Return when all work has ended that is under way now."""
+        """Wait until all work that is now in progress has finished."""
         for ended in list(self._under_way):
             await ended.wait()
 
@@ -98,7 +98,7 @@ class MovableClock:
         return self._clock_ms() + self._ahead_ms
 
     def move(self, seconds: float) -> None:
-        """Forward by so much."""
+        """Move the clock forward by this many seconds."""
         self._ahead_ms += int(seconds * 1000)
 
 

@@ -1,4 +1,4 @@
-"""The errors that end a node on purpose."""
+"""The errors that stop a node on purpose."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from barnabas.storage.disk import StorageError
 
 
 class NodeFailure(Exception):
-    """The node cannot start or go on, for a reason that its user can understand. The text is one line.
+    """The node cannot start or continue, for a reason that its user can understand. The text is one line.
 
     The process writes it to standard error and exits with code 1. Mistakes in the settings are `settings.SettingsError`
     (exit code 2).
@@ -21,8 +21,8 @@ _EXPECTED: Final = (NodeFailure, StorageError)
 def cause_of(error: BaseException) -> BaseException:
     """The only exception in a group, at any depth. Other groups stay groups.
 
-    When a disk fails, several tasks may fail at once. So this is the first exception if each is a NodeFailure or a
-    StorageError.
+    When a disk fails, several tasks may fail at once. If all the exceptions are NodeFailure or StorageError, the first
+    one is returned.
     """
     while isinstance(error, BaseExceptionGroup) and (len(error.exceptions) == 1 or not error.split(_EXPECTED)[1]):
         error = error.exceptions[0]

@@ -37,15 +37,15 @@ log = get_logger(__name__)
 
 _UUID_BYTES: Final = 16
 _NO_DATA: Final = (META_PROPERTIES, LOCK_FILE, "lost+found")
-"""Names of files with which a directory still counts as empty."""
+"""The files that a directory may contain and still count as empty."""
 
 
 async def format_at_first_start(settings: Settings, environment: Environment) -> None:
     """Format the directories if `barnabas.auto.format` is on and they are new. NodeFailure if this is not possible, or
-    if they belong to another cluster than `barnabas.cluster.id`.
+    if they belong to a cluster other than `barnabas.cluster.id`.
     """
     cluster_id = settings.optional_str("barnabas.cluster.id")
-    settings.value(FIRST_USERS)  # `barnabas format` heeds both, so they are never without effect
+    settings.value(FIRST_USERS)  # `barnabas format` uses both, so never report them as unused
     if not settings.bool("barnabas.auto.format"):
         return
     if not cluster_id:
@@ -103,7 +103,7 @@ def _is_empty(disk: Disk) -> bool:
 
 
 def _is_alone(settings: Settings, cluster_id: str) -> bool:
-    """Whether this node is the only controller of its cluster, though its settings do not list the voters."""
+    """Whether this node is the only controller of its cluster, even though its settings do not list the voters."""
     if "controller" not in settings.list("process.roles") or configured_voters(settings, cluster_id) is not None:
         return False
     (own,) = standalone_voters(settings, ZERO_UUID).voters

@@ -1,4 +1,4 @@
-"""The users with whom a cluster begins, as `format --add-scram` names them:
+"""The initial users of a cluster, as `format --add-scram` names them:
 
 SCRAM-SHA-512=[name=alice,password=alice-secret]
 SCRAM-SHA-256=[name=bob,iterations=8192,salt="N3E=",saltedpassword="YCE="]
@@ -33,7 +33,7 @@ _PAIR: Final = re.compile(r'\s*(name|password|iterations|salt|saltedpassword)=(?
 
 
 def configured_users(settings: Settings) -> list[UserScramCredentialRecord]:
-    """The users in the setting. All controllers make the same salts, because a cluster must begin with one state."""
+    """The users in the setting. All controllers derive the same salts, because they must start with the same state."""
     text = settings.optional_str(SETTING) or ""
     users: list[UserScramCredentialRecord] = []
     for entry in filter(None, _BETWEEN.split(text.strip())):

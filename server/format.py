@@ -34,7 +34,7 @@ _UUID_BYTES: Final = 16
 _PROBE_SECONDS: Final = 2.0
 _ANSWER_SECONDS: Final = 30.0
 _CONTROLLERS: Final = 2
-"""The type of endpoint in DescribeCluster."""
+"""The endpoint type for controllers in DescribeCluster."""
 _METADATA_TOPIC: Final = "__cluster_metadata"
 
 
@@ -89,7 +89,7 @@ def standalone_voters(settings: Settings, directory_id: bytes) -> VoterSet:
 def configured_voters(settings: Settings, cluster_id: str) -> VoterSet | None:
     """The voter set that `controller.quorum.voters` names, or None if it is not set.
 
-    That setting has no directory ids. So they are made from the cluster's id and the node's, and all nodes find the
+    That setting has no directory ids. They are derived from the cluster id and the node id, so all nodes compute the
     same ones.
     """
     listener = controller_listener(settings)
@@ -184,8 +184,8 @@ def owner_of(disk: Disk) -> MetaProperties | None:
         first = checkpoint_name(FIRST)
         if any(not entry.name.startswith(first) for entry in disk.scan(METADATA_FOLDER)):
             raise NodeFailure(
-                f"{disk.directory} has a metadata log but no {META_PROPERTIES}: it is not formatted over; "
-                "restore the file, or remove the directory if its data may go"
+                f"{disk.directory} has a metadata log but no {META_PROPERTIES}: it will not be reformatted; restore "
+                "the file, or remove the directory if its data is not needed"
             )
     except CorruptCheckpoint as error:
         raise NodeFailure(f"{disk.directory}/{META_PROPERTIES} is damaged: {error}") from None
@@ -197,7 +197,7 @@ def owner_of(disk: Disk) -> MetaProperties | None:
 def check_owner(
     disk: Disk, owner: MetaProperties | None, cluster_id: str, node_id: int, *, ignore_formatted: bool
 ) -> None:
-    """NodeFailure if the directory is another node's, or if it is formatted and this is not to be ignored."""
+    """Raise NodeFailure if the directory is another node's, or if it is already formatted and must not be."""
     if owner is None:
         return
     if owner.cluster_id != cluster_id or owner.node_id != node_id:

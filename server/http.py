@@ -4,8 +4,9 @@
         schema = await request.read()          # sends "100 Continue" if the client waits for that
         return json_answer(200, {"id": register(schema)})
 
-A handler is called when a request's head is there. The body comes only if the handler reads it, up to a limit. If it is
-not read to its end, the connection closes after the answer. Requests of one connection are answered one after another.
+A handler is called when a request's head has arrived. The body is received only if the handler reads it, up to a limit.
+If the body is not read to its end, the connection closes after the answer. The requests on a connection are answered
+one after another.
 
 `HttpLimits` bounds the connections, the size of bodies, and the time that a client may take.
 """
@@ -46,15 +47,15 @@ class HttpLimits:
     """Bounds of a server. Sizes in bytes, times in seconds."""
 
     max_connections: int = 64
-    """More are closed at once."""
+    """Further connections are closed at once."""
     max_body_bytes: int = 1024 * 1024
     patience: float = 30.0
-    """How long a client may take for a head, a body or an answer, and again for each 256 KiB of it."""
+    """The time a client gets to send a head or a body, or to read an answer. It is renewed for each 256 KiB."""
 
 
 @dataclass(slots=True, frozen=True)
 class Answer:
-    """A response's status, type and body, and headers besides."""
+    """A response's status, type and body, and any other headers."""
 
     status: int
     content_type: str
@@ -79,28 +80,29 @@ class HttpError(Exception):
 
 
 class HttpRequest:
-    """A request whose head has come."""
+    """A request whose head has arrived."""
 
     def __init__(self, head: h11.Request, read: Callable[[int | None], Awaitable[bytes]]) -> None:
         path, _, query = head.target.decode("ascii", "replace").partition("?")
         self.method: Final = head.method.decode("ascii")
         self.path: Final = path
-        """As the client sent it, with its percent signs."""
+        """The path as the client sent it, still percent-encoded."""
         self.query: Final = query
         self._headers: Final = head.headers
         self._read: Final = read
         self._body: bytes | None = None
 
     def header(self, name: str) -> str | None:
-        """The value of a header, whatever the case of its name; several with commas between them."""
+        """The value of a header, matched case-insensitively. Several values are joined with commas."""
         wanted = name.lower().encode()
         values = [value.decode("latin-1") for known, value in self._headers if known == wanted]
         return ", ".join(values) if values else None
 
     async def read(self, limit: int | None = None) -> bytes:
-        """The body. `limit` in bytes takes the place of `HttpLimits.max_body_bytes`.
+        """The body. `limit` in bytes overrides `HttpLimits.max_body_bytes`.
 
-        HttpError if the body is too large or malformed, or the client stalls. Let it pass: it becomes the answer.
+        Raises HttpError if the body is too large or malformed, or if the client stalls. Let the error propagate: it
+        becomes the answer.
         """
         if self._body is None:
             self._body = await self._read(limit)
@@ -111,7 +113,7 @@ Handler: TypeAlias = Callable[[HttpRequest], Awaitable[Answer]]
 
 
 class HttpServer:
-    """Answers requests at `host:port` by a handler. `bind`, then `serve` until cancelled."""
+    """Answers requests at `host:port` with a handler. `bind`, then `serve` until cancelled."""
 
     def __init__(
         self,
@@ -123,8 +125,8 @@ class HttpServer:
         setting: str = "http.listener",
         tls: TlsListener | None = None,
     ) -> None:
-        """NodeFailure when the address is not host:port. `setting` names where it comes from, for such messages. `tls`
-        encrypts the connections.
+        """Raises NodeFailure if the address is not host:port. `setting` names the address's source in error messages.
+        `tls` encrypts the connections.
         """
         try:
             self.host, self.port = parse_host_port(address)
@@ -139,7 +141,7 @@ class HttpServer:
         self._open = 0
 
     async def bind(self) -> None:
-        """Listen; `port` is then the one that was bound. NodeFailure when it is taken."""
+        """Start listening, and set `port` to the bound port. Raises NodeFailure if the port is in use."""
         try:
             self._listener = await self._network.listen(self.host, self.port)
         except OSError as error:
@@ -178,7 +180,7 @@ class HttpServer:
                 transport = accepted[0]
             await _HttpConnection(transport, self._handle, self._limits).run()
         except (OSError, trio.TooSlowError):
-            pass  # the client has gone, or does not read its answer: nobody is left to tell
+            pass  # the client has gone, or does not read its answer, so no error can be sent
         finally:
             self._open -= 1
             transport.close()
@@ -194,11 +196,11 @@ class _HttpConnection:
         self._h11 = h11.Connection(h11.SERVER, max_incomplete_event_size=_MAX_HEAD_BYTES)
         self._buffer = memoryview(bytearray(_READ_BYTES))
         self._received = 0
-        """Bytes of this head or body."""
+        """The bytes received of the current head or body."""
         self._began_at = 0.0
-        """When it was first waited for."""
+        """When the wait for the current head or body began."""
         self._length: int | None = None
-        """Of the body; None for one in chunks."""
+        """The length of the body, or None if it is chunked."""
         self._next: h11.Event | type[h11.NEED_DATA] | type[h11.PAUSED] = h11.NEED_DATA
         """The event after the head."""
 
@@ -207,7 +209,7 @@ class _HttpConnection:
             self._h11.start_next_cycle()
 
     async def _serve_one(self) -> bool:
-        """Receive and answer a request; whether another may follow on this connection."""
+        """Receive and answer a request. Returns whether another may follow on this connection."""
         try:
             head = await self._receive_head()
         except h11.RemoteProtocolError as error:
@@ -239,7 +241,7 @@ class _HttpConnection:
     # -- in ------------------------------------------------------------------------------------------------------
 
     async def _receive_head(self) -> h11.Request | None:
-        """The next request's; None when the client has closed. RemoteProtocolError, TooSlowError."""
+        """The next request's head, or None if the client has closed. Raises RemoteProtocolError and TooSlowError."""
         self._begin()
         while True:
             before = self._h11.trailing_data[0]
@@ -275,17 +277,17 @@ class _HttpConnection:
         except trio.TooSlowError:
             raise HttpError(408, "the body did not come in time") from None
         except OSError:
-            raise HttpError(400, "the connection was lost") from None  # so that no answer arrives either
+            raise HttpError(400, "the connection was lost") from None  # the answer will not arrive either
         return bytes(body)
 
     def _begin(self) -> None:
         self._began_at, self._received = trio.current_time(), 0
 
     async def _receive(self) -> None:
-        """Wait for more bytes. TooSlowError."""
+        """Wait for more bytes. Raises TooSlowError."""
         try:
             count = self._transport.recv_into_nowait(self._buffer)
-            await trio.lowlevel.checkpoint()  # a body in chunks of a byte is much work: others have their turn
+            await trio.lowlevel.checkpoint()  # a body in one-byte chunks is a lot of work, so let other tasks run
         except BlockingIOError:
             with trio.fail_at(self._deadline(self._began_at, self._received)):
                 count = await self._transport.recv_into(self._buffer)
@@ -323,8 +325,8 @@ class _HttpConnection:
                     await self._transport.wait_writable()
 
     async def _linger(self) -> None:
-        """Read on for a moment: closing while the client sends would reset the connection, and it would lose the
-        answer.
+        """Keep reading for a moment. Closing while the client is sending would reset the connection, and the client
+        would lose the answer.
         """
         self._transport.end_sending()
         with trio.move_on_after(_LINGER_SECONDS):
@@ -333,10 +335,11 @@ class _HttpConnection:
 
 
 def _body_length(request: h11.Request, head: bytes) -> int | None:
-    """The length that the client told; None for a body in chunks.
+    """The length that the client declared, or None for a chunked body.
 
-    h11 takes a length that stands twice, or beside chunks. A proxy before this server may read that in another way, and
-    then both disagree on where the next request begins. So this is a RemoteProtocolError.
+    h11 accepts a Content-Length that is repeated or combined with chunked encoding. A proxy in front of this server may
+    interpret that differently, and the two would disagree on where the next request begins. These cases therefore raise
+    RemoteProtocolError.
     """
     lengths = _LENGTH.findall(head)
     if len(lengths) > 1 or any(b"," in length for length in lengths):

@@ -22,9 +22,9 @@ class ImageSnapshots:
         prepare: Callable[[MetadataImage], Callable[[], None]],
         learn: Callable[[LogEpochs], None] = lambda epochs: None,
     ) -> None:
-        """`current` returns the committed image. `prepare` gets a newer one in a thread. Its result is called on the
-        event loop, and makes that image the current one. `learn` gets the epochs of the log up to each snapshot that is
-        written, because the log may forget them then.
+        """`current` returns the committed image. `prepare` gets a newer image in a thread. It returns a function that
+        runs on the event loop and makes that image current. `learn` gets the epochs of the log up to each snapshot that
+        is written, because the log may forget them then.
         """
         self._current: Final = current
         self._prepare: Final = prepare
@@ -43,7 +43,7 @@ class ImageSnapshots:
         return end, map(encode_record, replace(image, log_epochs=self._epochs).records())
 
     def may_trim(self) -> bool:
-        """The previous release reads the log from its beginning, so the log stays whole until there is no way back."""
+        """The previous release reads the log from its beginning, so keep it all until the upgrade is final."""
         return self._current().features.is_upgraded
 
     def read(self, end: EpochOffset, records: Sequence[bytes]) -> Callable[[], None]:
@@ -52,7 +52,7 @@ class ImageSnapshots:
 
 
 def read_image(end: EpochOffset, records: Iterable[bytes]) -> MetadataImage:
-    """The image that a snapshot has."""
+    """The image in a snapshot."""
     delta = MetadataDelta(EMPTY_IMAGE)
     for value in records:
         delta.replay(decode_record(value))

@@ -1,7 +1,7 @@
 """Logins with Kerberos: the nodes' side of GSSAPI (RFC 4752).
 
-The messages of the first part are Kerberos' own. Then the node offers to go on without encryption by Kerberos, because
-that is for TLS, and the client agrees.
+The first messages are Kerberos' own. Then the node offers to continue without Kerberos encryption, because TLS does
+that job, and the client agrees.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class KerberosListener:
     """The key of a listener, and its rules for names."""
 
     def __init__(self, settings: Settings, listener: str, keytab: str, principal: str) -> None:
-        """SettingsError if they cannot be used."""
+        """Raises SettingsError if the settings or the keytab cannot be used."""
         rules = settings.of_listener(listener, _RULES, GSSAPI)
         assert isinstance(rules, list)
         try:
@@ -37,7 +37,7 @@ class KerberosListener:
             if not os.access(keytab, os.R_OK):
                 raise ValueError(f"{keytab} cannot be read")
             self.credentials: Final = gssapi.Credentials(usage="accept", store={"keytab": keytab})
-            # Without a realm, the principal gets that of krb5.conf.
+            # Without a realm, the principal gets the default realm from krb5.conf.
             name = gssapi.Name(principal or "kafka", gssapi.NameType.kerberos_principal)
             self.realm: Final = str(name.canonicalize(gssapi.MechType.kerberos)).rpartition("@")[2]
         except (ValueError, GSSError) as error:
@@ -69,7 +69,7 @@ class KerberosExchange:
             raise LoginRefused(invalid_credentials(GSSAPI), detail=f"{client} wants protection by Kerberos")
         name = local_name(client, self._listener.rules, self._listener.realm)
         if name is None:
-            raise LoginRefused(invalid_credentials(GSSAPI), detail=f"no rule of {_RULES} is for {client}")
+            raise LoginRefused(invalid_credentials(GSSAPI), detail=f"no rule of {_RULES} matches {client}")
         return b"", Principal(name)
 
     def _offer(self) -> bytes:

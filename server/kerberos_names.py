@@ -33,7 +33,7 @@ class Rule:
     case: str = ""
 
     def apply(self, names: Sequence[str], realm: str, own_realm: str) -> str | None:
-        """The user's name, or None if the rule is not for this principal."""
+        """The user's name, or None if the rule does not match this principal."""
         if self.form is None:
             return names[0] if realm == own_realm else None
         if len(names) != self.parts:
@@ -48,7 +48,7 @@ class Rule:
 
 
 def parse_rules(texts: Iterable[str]) -> list[Rule]:
-    """ValueError with the reason if one has another form."""
+    """Raises ValueError with the reason if a rule is malformed."""
     return [_parse(text.strip()) for text in texts]
 
 
@@ -76,7 +76,7 @@ def _parse(text: str) -> Rule:
 
 
 def local_name(principal: str, rules: Iterable[Rule], own_realm: str) -> str | None:
-    """The user's name by the first rule that is for the principal. None: the user cannot log in."""
+    """The user's name by the first rule that matches the principal. None: the user cannot log in."""
     name, _, realm = principal.rpartition("@")
     names = name.split("/")
     for rule in rules:

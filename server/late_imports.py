@@ -1,4 +1,4 @@
-"""Imports modules when they are first needed. Most nodes never need them, so this keeps a start short."""
+"""Imports modules when they are first needed. Most nodes never need them, so this keeps startup fast."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from barnabas.storage.spare_descriptors import spares_given_up
 
 
 def import_late(name: str) -> ModuleType:
-    """The module. It can also be imported while clients use up all descriptors."""
+    """Import the module. This works even when clients have used up all file descriptors."""
     known = sys.modules.get(name)
     if known is not None:
         return known

@@ -1,4 +1,4 @@
-"""The network through which a node reaches the listeners of other nodes: encrypted and with a login, where they are."""
+"""The network through which a node reaches other nodes, with encryption and a login if their listeners require them."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _SETTINGS: Final = {
     "ssl_check_hostname=False": "an empty ssl.endpoint.identification.algorithm",
     "sasl_mechanism": "sasl.mechanism.controller.protocol or sasl.mechanism.inter.broker.protocol",
 }
-"""The arguments of clients that errors name, and the settings of nodes for the same."""
+"""Maps the client arguments that appear in error messages to the corresponding node settings."""
 
 
 class ChangeableLink(LoginNetwork):
@@ -46,7 +46,7 @@ class ChangeableLink(LoginNetwork):
         self.prepare(settings)()
 
     def prepare(self, settings: Settings) -> Callable[[], None]:
-        """Check new settings. The result puts them into force."""
+        """Check new settings. Returns a function that applies them."""
         changed = network_to(self._listener, settings, self._plain)
 
         def take_over() -> None:
@@ -111,7 +111,7 @@ async def connect_node(
 ) -> ClientConnection:
     """Connect to another node, as `client.connection.connect` does. The reasons in errors name settings of nodes.
 
-    A refused login or certificate is a CannotConnect too, because its operator can mend it while both nodes run.
+    A refused login or certificate is a CannotConnect too, because its operator can fix it while both nodes run.
     """
     try:
         return await connect(

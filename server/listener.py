@@ -1,7 +1,8 @@
-"""All listeners of a process: they accept connections, keep to their limits, and close them at the end.
+"""All listeners of a process: they accept connections, enforce the connection limits, and close the connections at
+shutdown.
 
-Listeners may come and go while the process runs. A new one is open before the address is advertised. One that is gone
-accepts nothing any more, and its connections close once their open requests are answered.
+Listeners may come and go while the process runs. A new listener opens before its address is advertised. A removed
+listener stops accepting, and its connections close once their open requests are answered.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ if TYPE_CHECKING:
 log = get_logger(__name__)
 
 _RETRY_SECONDS: Final = 1.0
-"""The pause before a new listener is tried again whose port was taken."""
+"""The pause before retrying a new listener whose port was in use."""
 
 
 class CannotListen(NodeFailure):
@@ -52,7 +53,7 @@ class CannotListen(NodeFailure):
 class Server:
     """Serves an `ApiTable` on every listener of the settings.
 
-    `bind`, then `serve` in a nursery; `stop` from anywhere ends it. Ports of 0 are known after `bind`.
+    Call `bind`, and then run `serve` in a nursery. Any task may call `stop`. Ports of 0 are known after `bind`.
     """
 
     def __init__(
@@ -89,7 +90,7 @@ class Server:
         self._wanted: list[ListenerAddress] = listeners(settings)
         """The listeners that the settings name."""
         self._open: Final[dict[ListenerAddress, Listener]] = {}
-        """Those of them that are open. While a change is carried out, also some that are to be closed."""
+        """The listeners that are open. During a change, this includes some that are about to close."""
         self._room: Final = Room(settings, _names(self._wanted), inter_broker_listener(settings))
         self._complaints: Final = Complaints()
         self._tls = _tls_listeners(settings, self._wanted, self._complaints)
@@ -110,11 +111,11 @@ class Server:
         return [replace(address, port=listener.port) for address, listener in self._open.items()]
 
     def certificate_ends(self) -> dict[tuple[str, ...], float]:
-        """When the certificate of each listener with TLS ends, in seconds since 1970."""
+        """When the certificate of each listener with TLS expires, in seconds since 1970."""
         return {(name,): tls.certificate_end for name, tls in self._tls.items()}
 
     def prepare_limits(self, settings: Settings) -> Callable[[], None]:
-        """Check new limits on connections. The result puts them into force."""
+        """Check new connection limits. Returns a function that applies them."""
         take_over = self._room.prepare(settings)
 
         def take_over_and_look() -> None:
@@ -124,7 +125,7 @@ class Server:
         return take_over_and_look
 
     def prepare_listeners(self, settings: Settings) -> Callable[[], None]:
-        """Check new settings of the listeners. The result puts them into force, which takes a moment (`adjusted`).
+        """Check new listener settings. Returns a function that applies them, which takes a moment (`adjusted`).
 
         Connections that are already open keep their encryption and their login.
         """
@@ -219,7 +220,7 @@ class Server:
         for address in [address for address in self._open if address not in wanted]:
             log.info("listener closed", listener=str(address))
             self._open.pop(address).close()
-        self._closed_one.unpark_all()  # closed listeners may wait for room
+        self._closed_one.unpark_all()  # closed listeners may be waiting for room
         for connection in list(self.connections):
             if connection.listener not in _names(wanted):
                 connection.drain()
@@ -330,7 +331,7 @@ class Server:
             connection = Connection(transport, context, principal)
             self.connections[connection] = None
             if context.listener not in _names(self._wanted):
-                connection.drain()  # the listener has closed during the handshake
+                connection.drain()  # the listener was closed during the handshake
             try:
                 await connection.run()
             finally:

@@ -26,7 +26,7 @@ def own_log_directories(settings: Settings) -> list[str]:
 
 
 def log_directories(settings: Settings) -> list[str]:
-    """The directories of a node's logs. That of the metadata log comes first. SettingsError if they cannot be used."""
+    """A node's log directories, with the metadata log's first. Raises SettingsError if they cannot be used."""
     directories = own_log_directories(settings)
     first = settings.optional_str("metadata.log.dir") or directories[0]
     found = [first, *(path for path in directories if path != first)]

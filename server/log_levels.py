@@ -1,7 +1,7 @@
 """The levels of a node's loggers. They can be changed while it runs, and are forgotten when it stops, as in Kafka.
 
-Each module has a logger of its name, such as `barnabas.broker.fetcher_task`. A logger without a level of its own has
-that of the longest name before a dot, and at last that of `root`.
+Each module has a logger named after it, such as `barnabas.broker.fetcher_task`. A logger without a level of its own
+inherits the level of its nearest parent, and finally that of `root`.
 """
 
 from __future__ import annotations
@@ -10,11 +10,11 @@ from typing import Final
 
 ROOT: Final = "root"
 LEVELS: Final = {"TRACE": 5, "DEBUG": 10, "INFO": 20, "WARN": 30, "ERROR": 40, "FATAL": 50}
-"""Kafka's names. Barnabas has no events of TRACE."""
+"""Kafka's names. Barnabas has no TRACE events."""
 
 
 class LogLevels:
-    """Whether an event is written."""
+    """Decides whether an event is written."""
 
     def __init__(self) -> None:
         self.names: Final = {ROOT}
@@ -23,12 +23,12 @@ class LogLevels:
         self._numbers: dict[str, int] = {}
 
     def start(self, root: str) -> None:
-        """Begin anew, with this level for all loggers."""
+        """Reset all loggers to this level."""
         self._own = {ROOT: root}
         self._numbers.clear()
 
     def set(self, name: str, level: str | None) -> None:
-        """Give a logger a level, one of `LEVELS`. None takes its own away; `root` needs one."""
+        """Give a logger a level, one of `LEVELS`. None removes the logger's own level, but `root` must have one."""
         if level is not None:
             self._own[name] = level
         elif name != ROOT:
@@ -36,7 +36,7 @@ class LogLevels:
         self._numbers.clear()
 
     def level_of(self, name: str) -> str:
-        """The level that counts for a logger."""
+        """The effective level of a logger."""
         while name not in self._own:
             name = name.rpartition(".")[0] or ROOT
         return self._own[name]

@@ -3,7 +3,8 @@
 Every module gets its logger with `get_logger(__name__)`. A node in its own process calls `set_up`. A node inside
 another program leaves the program's structlog alone, and calls `set_up_embedded`. Nothing is logged on hot paths.
 
-structlog is imported late, because it takes 75 ms. That is a quarter of the time of `embedded()`, which does without.
+structlog is imported lazily, because the import takes 75 ms. That is a quarter of the startup time of `embedded()`,
+which does not need it.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ _NAMES: Final = {"debug": "DEBUG", "info": "INFO", "warning": "WARN", "error": "
 _PROGRAMS_LOGGER: Final = logging.getLogger("barnabas")
 _embedded = False
 levels: Final = LogLevels()
-"""For a process of our own."""
+"""The levels for a node that runs in its own process."""
 
 
 class Logger:
@@ -50,7 +51,7 @@ class Logger:
         self._log("critical", event, values)
 
     def exception(self, event: str, **values: Any) -> None:
-        """An error, with the traceback of the exception that is handled now."""
+        """An error, with the traceback of the exception that is being handled."""
         self._log("error", event, {"exc_info": True, **values})
 
     def _log(self, level: str, event: str, values: dict[str, Any]) -> None:
@@ -97,7 +98,7 @@ class LineWriter:
             self.dropped += 1
 
     def close(self) -> None:
-        """Close the file, if it is one of its own. Later events are dropped."""
+        """Close the file, if this writer opened it. Later events are dropped."""
         if self._stream is not sys.stderr:
             self._stream.close()
 
@@ -108,7 +109,7 @@ def set_up(settings: Settings, **bound: object) -> LineWriter:
     """Send all events to the output in the settings. Each event carries `bound` (node=1, role="broker"). For a node's
     own process.
 
-    NodeFailure if the log cannot be opened. Returns what the process closes at its end.
+    NodeFailure if the log cannot be opened. Returns the writer, which the process closes at exit.
     """
     global _embedded
     _embedded = False
@@ -133,7 +134,7 @@ def set_up(settings: Settings, **bound: object) -> LineWriter:
             structlog.processors.TimeStamper(fmt="iso", utc=True, key="time"),
             *renderers,
         ],
-        wrapper_class=structlog.make_filtering_bound_logger(logging.DEBUG),  # `levels` has decided before
+        wrapper_class=structlog.make_filtering_bound_logger(logging.DEBUG),  # `levels` has already filtered
         logger_factory=_Factory(writer),
         cache_logger_on_first_use=False,
     )
@@ -142,13 +143,14 @@ def set_up(settings: Settings, **bound: object) -> LineWriter:
 
 
 def load_structlog() -> None:
-    """Import structlog, for a process of our own.
+    """Import structlog, for a node that runs in its own process.
 
-    Otherwise it would import rich for tracebacks, which our logs never have: 40 ms and 5 MB in each process.
+    A plain import would also load rich, for a traceback format that our logs never use. That costs 40 ms and 5 MB in
+    each process.
     """
     if "structlog" in sys.modules or "rich" in sys.modules:
         return
-    sys.modules["rich"] = None  # type: ignore[assignment] # how the import system is told that there is none
+    sys.modules["rich"] = None  # type: ignore[assignment] # makes the import fail
     try:
         import structlog  # noqa: F401
     finally:
@@ -162,12 +164,12 @@ def set_up_embedded() -> None:
 
 
 def _is_seen(level: int) -> bool:
-    """Whether anybody can see the events of an embedded node: in the program's structlog or its logging."""
+    """Whether an embedded node's events are visible, through the program's structlog or its logging."""
     return _has_set_up_structlog() or _PROGRAMS_LOGGER.isEnabledFor(level)
 
 
 def _has_set_up_structlog() -> bool:
-    """Whether the program around an embedded node has."""
+    """Whether the program that embeds the node has configured structlog."""
     structlog = sys.modules.get("structlog")
     return structlog is not None and structlog.is_configured()
 

@@ -1,14 +1,14 @@
 """Logins with SASL at a node's listeners. A client names a mechanism (SaslHandshake), and then sends its messages
 (SaslAuthenticate).
 
-PLAIN has its users and passwords in the listener's settings, and SCRAM has them in the cluster's metadata, as in Apache
-Kafka. `bearer` is about the tokens of OAUTHBEARER. In these settings a node also finds the name and password with which
-it logs in to others:
+As in Apache Kafka, PLAIN takes its users and passwords from the listener's settings, and SCRAM takes them from the
+cluster's metadata. `bearer` handles OAUTHBEARER tokens. The listener's settings also hold the name and password with
+which a node logs in to other nodes:
 
     listener.name.sasl_ssl.plain.sasl.jaas.config=...PlainLoginModule required \\
         username="node" password="a" user_node="a" user_alice="b";
 
-Clients of before Kafka 1.0 send the messages bare, without the header of a request (SaslHandshake v0).
+Clients from before Kafka 1.0 send the messages bare, without the header of a request (SaslHandshake v0).
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from barnabas.server.settings import Settings, SettingsError
 Users: TypeAlias = Callable[[], UsersImage]
 """The users in the newest metadata."""
 Refused: TypeAlias = Callable[[Any, LoginRefused], None]
-"""Hears of the client's connection and the refusal."""
+"""Called with the client's connection and the refusal."""
 
 MECHANISMS: Final = (PLAIN, *SCRAM, BEARER, GSSAPI)
 _USER: Final = "user_"
@@ -50,7 +50,7 @@ class Logins:
         clock: Callable[[], float] = time.time,
         refused: Refused = lambda connection, refusal: None,
     ) -> None:
-        """SettingsError if nobody could log in. `clock` gives the seconds since 1970. `refused` hears of refusals."""
+        """Raises SettingsError if no user could log in. `clock` gives seconds since 1970. `refused` gets refusals."""
         self.clock: Final = clock
         self.refused: Final = refused
         self._users: Final = users
@@ -75,7 +75,7 @@ class Logins:
         self.max_bytes: Final = settings.int("sasl.server.max.receive.size")
         """The largest request before the login."""
         self.delay: Final = settings.seconds("connection.failed.authentication.delay.ms")
-        """Seconds until a client hears that it is refused, which makes guessing slow."""
+        """Seconds before a client is told that it was refused. The delay slows down password guessing."""
 
     def begin(self) -> Login:
         """The login of a new connection."""
@@ -108,7 +108,7 @@ class Logins:
         return TokenLogin(credential, owner, token.expiry_timestamp_ms / 1000)
 
     def lifetime(self, mechanism: str, expires: float | None, now: float) -> float | None:
-        """The seconds for which a login counts. None: for ever. `expires` is the end of what the client has shown."""
+        """The seconds for which a login is valid (None: no limit). `expires` is when the credentials expire."""
         most = self._lifetimes[mechanism]
         ends = [*([most] if most > 0 else ()), *(() if expires is None else (max(0.0, expires - now),))]
         return min(ends, default=None)
@@ -173,8 +173,8 @@ class Login:
         return self._user is not None
 
     def check(self, api: str, now: float) -> None:
-        """Raise RemoteProtocolError if the client may not use this API, because it has not logged in, or too long
-        ago.
+        """Raise RemoteProtocolError if the client may not use this API, because it has not logged in or its login has
+        expired.
         """
         if self._user is None:
             raise RemoteProtocolError(f"{api} before the login")
@@ -199,9 +199,9 @@ class Login:
 
     def answer(self, message: bytes, now: float, clock: float) -> tuple[bytes, Principal | None, float | None]:
         """The reply to the client's message. If this was the last one, also the user, and the seconds for which the
-        login counts (None: for ever). `clock` is in seconds since 1970.
+        login is valid (None: no limit). `clock` is in seconds since 1970.
 
-        Raises LoginRefused, and KeysAreOld: then nothing has happened yet.
+        Raises LoginRefused or KeysAreOld. After KeysAreOld, the state is unchanged.
         """
         if self._exchange is None:
             raise LoginRefused("SaslAuthenticate needs a SaslHandshake before it")

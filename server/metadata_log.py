@@ -4,14 +4,14 @@
     00000000000000000000-0000000000.checkpoint      the first voters (`format` writes it)
     00000000000000004711-0000000003.checkpoint      a snapshot: the state before offset 4711 (`snapshot_files.py`)
     quorum-state                                    epoch, leader and vote
-    committed-checkpoint                            a broker's: how far it knew the log to be committed
-    certain-ends-checkpoint                         a broker's: how much of its logs is certain
+    committed-checkpoint                            brokers only: how far it knew the log to be committed
+    certain-ends-checkpoint                         brokers only: how much of its logs is certain
 
-The log begins at 0, or behind its oldest snapshot. A crash may leave a newer snapshot that the log does not reach. Then
-`open` lets the log begin behind that one.
+The log begins at 0, or after its oldest snapshot. A crash may leave a newer snapshot that the log does not reach. In
+that case `open` makes the log begin after that snapshot.
 
-`append` goes to the page cache and is called from the event loop. `open`, the `run` of what `prepare_sync` returns,
-`write_election_state` and reading what is not in memory wait for the disk, and are for threads.
+`append` writes to the page cache and is called from the event loop. These calls block on the disk and belong in a
+thread: `open`, `Flush.run` (see `prepare_sync`), `write_election_state`, and reads of data that is not in memory.
 """
 
 from __future__ import annotations
@@ -89,8 +89,8 @@ def split_records(records: Sequence[bytes], *, atomic: bool) -> list[Payload]:
 
 
 def encode_batch(batch: Batch, timestamp_ms: int) -> Buffer:
-    """The bytes of a batch that the core wants to append. The core's own batches are built here, and a leader's are
-    ready.
+    """The bytes of a batch that the core wants to append. The core's own batches are built here, and a leader's batches
+    arrive already encoded.
     """
     if isinstance(batch.data, RecordBatch):
         return batch.data.view
@@ -169,7 +169,7 @@ class MetadataLog:
 
     def epochs(self) -> list[tuple[int, int]]:
         """Each epoch that the log has had since it was opened, and the offset at which it started."""
-        # The first epoch of a trimmed log seems to start there.
+        # In a trimmed log, the first epoch appears to start at the trim point.
         return sorted({**dict(self._log.epochs.entries()), **self._trimmed_epochs}.items())
 
     @property
@@ -193,7 +193,7 @@ class MetadataLog:
     # The log's start. A crash between two of these steps leaves a log that `open` understands.
 
     def start_at(self, start: EpochOffset, now_ms: int) -> None:
-        """Empties the log, and lets it begin behind the snapshot of this name, or at 0."""
+        """Empties the log, and makes it begin after the snapshot of this name, or at 0."""
         self._log.truncate_fully_and_start_at(start.offset, now_ms)
         self._start = start
         self._trimmed_epochs.clear()
@@ -208,7 +208,7 @@ class MetadataLog:
         return removal
 
     def begin_segment(self, now_ms: int) -> None:
-        """Lets the log go on in a new segment, so that the old one can be removed some day."""
+        """Starts a new segment, so that the old one can be removed later."""
         self._log.roll(now_ms)
 
     def segment_sizes(self) -> list[SegmentSize]:
@@ -227,7 +227,7 @@ class MetadataLog:
         return self._log.prepare_flush()
 
     def complete_sync(self, flush: Flush, now_ms: int) -> None:
-        """`flush.run()` has ended."""
+        """Call this after `flush.run()` has finished."""
         self._log.complete_flush(flush, now_ms)
 
     def write_election_state(self, election_state: ElectionState) -> None:
@@ -247,7 +247,7 @@ class MetadataLog:
         self._disk.write_file(_path(COMMITTED), note.encode())
 
     def read_certain_ends(self) -> bytes | None:
-        """What `write_certain_ends` wrote last, also before the log was opened."""
+        """The last note that `write_certain_ends` wrote, even if that was before the log was opened."""
         return self._disk.read_file(_path(CERTAIN_ENDS))
 
     def write_certain_ends(self, note: bytes) -> None:
@@ -279,7 +279,7 @@ def _open_log(
     if first_offset:
         start = next((kept.end for kept in snapshots.kept if kept.end.offset >= first_offset), None)
     if start is None and is_voter:
-        raise CorruptCheckpoint(f"no snapshot has what came before the log's first offset {first_offset}")
+        raise CorruptCheckpoint(f"no snapshot covers the records before the log's first offset {first_offset}")
     newest = _BEGINNING if snapshots.newest is None else snapshots.newest.end
     log = open_log(
         disk,

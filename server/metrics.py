@@ -63,8 +63,8 @@ class Histogram:
 
 
 class ApiStatistics:
-    """The counts of one API: requests with replies, by latency in seconds. It is measured from the frame's arrival
-    until the reply is passed on.
+    """The counts of one API: answered requests by latency in seconds. Latency runs from the frame's arrival until the
+    reply is passed on.
     """
 
     __slots__ = ("bytes_in", "bytes_out", "latency")
@@ -98,7 +98,7 @@ class ServerStatistics:
         self.closed_for_cause = 0
         """Connections closed because of what the client sent or did."""
         self.handler_failures = 0
-        """Exceptions that left a handler, which are bugs."""
+        """Exceptions that escaped from a handler. Each is a bug."""
         self.out_of_memory = 0
         """Connections closed because there was no memory for a request or its response."""
 
@@ -110,7 +110,7 @@ Reading: TypeAlias = float | Mapping[tuple[str, ...], float]
 class Metrics:
     """The page `/metrics`.
 
-    The values are read when the page is requested. A metric costs nothing besides.
+    The values are read when the page is requested. Otherwise a metric costs nothing.
     """
 
     def __init__(self) -> None:
@@ -121,7 +121,7 @@ class Metrics:
         self._sources.append(lambda: [_family("gauge", name, text, read(), labels)])
 
     def counter(self, name: str, text: str, read: Callable[[], Reading], labels: Sequence[str] = ()) -> None:
-        """A value that only goes up; `_total` is put after its name."""
+        """A value that only goes up; `_total` is appended to its name."""
         self._sources.append(lambda: [_family("counter", name, text, read(), labels)])
 
     def histogram(
@@ -150,7 +150,7 @@ class Metrics:
         return _text(filter(None, self._read()))
 
     async def page(self) -> bytes:
-        """The same, with pauses for other tasks, because a page of many topics is much work."""
+        """Like `render`, but yields to other tasks, because a page with many topics is a lot of work."""
         await in_thread(partial(import_module, "prometheus_client"))  # the first time, this takes a tenth of a second
         families: list[Metric | None] = []
         for family in self._read():
@@ -178,7 +178,7 @@ class _Collected:
         return ()
 
     def collect(self) -> Iterable[Metric]:
-        """Families by name: each may stand on the page only once."""
+        """Families by name. Each may appear on the page only once."""
         found: dict[str, Metric] = {}
         for family in self._families:
             if (known := found.setdefault(family.name, family)) is not family:
@@ -187,7 +187,7 @@ class _Collected:
 
 
 def that_fit(items: Iterable[T], most: int, length: Callable[[T], int]) -> Iterator[T]:
-    """The items for which a page has room: their names may have 100 characters on average if there are `most`.
+    """The items that fit on a page. There is room for `most` items whose names average 100 characters.
 
     `length` returns the length of an item's name.
     """

@@ -1,7 +1,7 @@
 """Checks that the settings of a node fit together before anything is touched, and reports every mistake at once.
 
 `settings` and `definitions` check single settings, and `setting_rules` checks pairs of numbers. A node that could not
-work does not start, because it would report that it is ready and be of no use. Settings that have no effect, or an
+work refuses to start. Otherwise it would report that it is ready, but be useless. Settings that have no effect, or an
 unexpected one, are only reported once (`notes`).
 """
 
@@ -69,8 +69,8 @@ def notes(settings: Settings, role: Role) -> Iterator[str]:
     for name, given in settings.given.items():
         if found := _VARIABLE.search(given.text):
             yield (
-                f"{given.place}: {name} has ${{{found[1]}:...}} as it stands, and not a value that is kept elsewhere: "
-                f"config.providers does not name {found[1]}"
+                f"{given.place}: {name} contains the literal text ${{{found[1]}:...}}: config.providers does not name"
+                f" {found[1]}"
             )
     if role != "broker":
         return
@@ -99,7 +99,7 @@ def _raise(mistakes: Iterator[str] | dict[str, None]) -> None:
 
 
 def _check_test_controls(settings: Settings) -> None:
-    """Whoever reaches them can refuse all requests."""
+    """Test controls must be local, because anyone who reaches them can make all requests fail."""
     name, address = "barnabas.test.controls", http_address(settings)
     if settings.bool(name) and address is not None and not is_loopback(parse_host_port(address)[0]):
         raise SettingsError([f"{settings.place(name)}: {name}: http.listener must be at 127.0.0.1, and not {address}"])
@@ -113,7 +113,7 @@ def _check_role(settings: Settings, role: Role) -> None:
 
 
 def check_listeners(settings: Settings, role: Role) -> None:
-    """SettingsError if the node does not listen where others of its kind expect it, or tells them no address for it."""
+    """Raise SettingsError if the node lacks a listener that other nodes expect, or does not advertise it."""
     names = [endpoint.name for endpoint in listeners(settings)]
     place = settings.place("listeners")
     controllers = controller_listener_names(settings)
@@ -168,9 +168,9 @@ def _check_voters(settings: Settings, role: Role) -> None:
     voters = [(text, _VOTER.fullmatch(text)) for text in settings.list(name)]
     mistakes = [f"{text!r} is not id@host:port" for text, voter in voters if voter is None]
     ids = Counter(int(voter[1]) for _, voter in voters if voter is not None)
-    mistakes += [f"{voter} stands there twice" for voter, times in ids.items() if times > 1]
+    mistakes += [f"{voter} is listed twice" for voter, times in ids.items() if times > 1]
     if ids and not mistakes and (node_id in ids) != (role == "controller"):
-        text = "is not among them, though it is a controller" if role == "controller" else "is a broker, and no voter"
+        text = "is not among them, though it is a controller" if role == "controller" else "is a broker, not a voter"
         mistakes = [f"node.id {node_id} {text}"]
     _raise(f"{settings.place(name)}: {name}: {mistake}" for mistake in mistakes)
 
@@ -192,12 +192,12 @@ def _rules_broken(settings: Settings, role: Role) -> Iterator[str]:
 
 
 def _check_authorizer(settings: Settings, role: Role) -> None:
-    """Controllers must know each other before they can know ACLs, or that there are none."""
+    """Controllers must authorize each other before they can read the ACLs, or learn that there are none."""
     found = authorizer(settings)
     if found is None or role != "controller" or str(ANONYMOUS) in found.super_users:
         return
     if found.allow_without_acl and len(bootstrap_servers(settings, listener="")) == 1:
-        return  # a single controller needs no other one to read them
+        return  # a single controller can read the ACLs by itself
     for name in controller_listener_names(settings):
         protocol = security_protocol(settings, name)
         is_nameless = protocol == "SSL" and settings.of_listener(name, "ssl.client.auth") == "none"

@@ -1,4 +1,4 @@
-"""Serves a node's pages over HTTP, if its settings name an address. Only then are HTTP's libraries imported."""
+"""Serves a node's pages over HTTP if its settings name an address, and only then imports the HTTP libraries."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ async def bind_pages(
 ) -> HttpServer | None:
     """The server of these pages (`node_pages`), bound to its address. Run its `serve`. None if there is no address.
 
-    `others` returns handlers of other requests, by the beginning of their paths.
+    `others` returns the handlers for other requests, by path prefix.
     """
     address = http_address(settings)
     if address is None:

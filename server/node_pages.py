@@ -18,7 +18,8 @@ def node_pages(
 ) -> dict[str, Page]:
     """The pages by path.
 
-    `missing` returns what the node still waits for, and nothing if it is ready. `status` is for `/status`.
+    `missing` returns the things that the node is still waiting for, or nothing if it is ready. `status` is for
+    `/status`.
     """
 
     def ready() -> Answer:
@@ -53,7 +54,7 @@ def show(pages: Mapping[str, Page]) -> Handler:
 
 
 def route(handlers: Mapping[str, Handler], otherwise: Handler) -> Handler:
-    """A handler that gives each request to the one for the beginning of its path."""
+    """A handler that routes each request by the prefix of its path."""
 
     async def handle(request: HttpRequest) -> Answer:
         for beginning, handler in handlers.items():

@@ -1,15 +1,14 @@
 """Sends the replies on one connection in the order of its requests, whichever request is done first.
 
-A pure core. It keeps true:
+A pure core. Its invariants:
 - a reply leaves only after all replies to earlier requests of the connection;
-- at most `max_in_flight` requests are open, an open request being one whose reply has not wholly been taken by the
-  socket;
-- bytes of open requests plus bytes of unsent replies reach `max_bytes` by at most one request: beyond it `may_read`
-  is false and the shell reads no further, so that a client that does not read its replies stops being served and
-  costs a bounded amount.
+- at most `max_in_flight` requests are open. A request is open until the socket has taken its whole reply;
+- open requests and unsent replies together exceed `max_bytes` by at most one request. Beyond that limit `may_read` is
+  false and the shell stops reading. A client that does not read its replies therefore stops being served, and
+  uses a bounded amount of memory.
 
-The shell calls `open` for a request that arrived, `complete` when its reply is known, sends what `queue` holds, tells
-`sent` how much the socket took, and reads only while `may_read`.
+The shell calls `open` when a request arrives, and `complete` when its reply is known. It sends the contents of `queue`,
+and reports to `sent` how much the socket took. It reads only while `may_read` is true.
 """
 
 from __future__ import annotations
@@ -27,10 +26,10 @@ MAX_BYTES: Final = 64 * 1024 * 1024
 
 
 class Slot:
-    """A request's place in the order of replies. `reply_parts` is None until the reply is known; no parts = no reply at
-    all.
+    """A request's place in the order of replies. `reply_parts` is None until the reply is known. No parts means no
+    reply at all.
 
-    `size` is what the slot holds in memory, in bytes: the request's frame, then the reply.
+    `size` is the memory that the slot holds, in bytes: first the request's frame, later the reply.
     """
 
     __slots__ = ("reply_parts", "size")
@@ -79,7 +78,7 @@ class Pipeline:
         self._bytes += slot.size
 
     def complete(self, slot: Slot, reply: Sequence[Part]) -> bool:
-        """The reply to a request is known (empty: none is wanted). Whether something may be sent now."""
+        """Set the reply to a request (empty if no reply is wanted). Returns whether something can be sent now."""
         if slot.reply_parts is not None:
             raise LocalProtocolError("a request is replied to twice")
         slot.reply_parts = reply

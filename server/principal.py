@@ -25,7 +25,7 @@ class Principal:
         return f"{self.type}:{self.name}"
 
     def to_bytes(self) -> bytes:
-        """As brokers tell it to controllers: the version, then the message."""
+        """The encoding that brokers send to controllers: the version, then the message."""
         from barnabas.protocol.messages.default_principal_data import DefaultPrincipalData
 
         version = DefaultPrincipalData.VERSIONS[1]
@@ -34,7 +34,7 @@ class Principal:
 
     @classmethod
     def from_bytes(cls, data: bytes | memoryview) -> Principal:
-        """The opposite of `to_bytes`. RemoteProtocolError if it is malformed or of a version that is not known."""
+        """The opposite of `to_bytes`. RemoteProtocolError if it is malformed or has an unknown version."""
         from barnabas.protocol.messages.default_principal_data import DefaultPrincipalData
 
         version, (lowest, highest) = int.from_bytes(data[:_VERSION_BYTES], "big"), DefaultPrincipalData.VERSIONS
@@ -45,7 +45,7 @@ class Principal:
 
 
 ANONYMOUS: Final = Principal("ANONYMOUS")
-"""The sender, if nobody has logged in on the connection."""
+"""The sender on a connection without a login."""
 
 BROKER: Final = "Broker"
 """The type of a broker that forwards a request of its own. No login leads to this type."""

@@ -14,7 +14,7 @@ _PERIOD: Final = 0.5
 
 
 class LoopDelay:
-    """Measures how much later than asked for a task runs, twice a second."""
+    """Measures twice a second how late a sleeping task wakes up."""
 
     def __init__(self) -> None:
         self.delays: Final = Histogram()
@@ -22,7 +22,7 @@ class LoopDelay:
         """The last delay, in seconds."""
 
     async def run(self) -> None:
-        """Measure for ever."""
+        """Measure forever."""
         while True:
             due = trio.current_time() + _PERIOD
             await trio.sleep_until(due)
@@ -52,9 +52,10 @@ class CollectorPauses:
 
 
 def freeze_collector() -> None:
-    """Take all that exists now out of the garbage collector's sight, and let it look at the rest less often.
+    """Hide all existing objects from the garbage collector, and make it run less often.
 
-    Called once a process has started: what lives then lives as long as the process, and need not be visited again.
+    Call this once a process has started. The objects that exist then live as long as the process, and need not be
+    scanned again.
     """
     gc.collect()
     gc.freeze()

@@ -1,7 +1,8 @@
-"""The frame of a node's own process: signals, logging, probes, and an exit code that tells how it ended.
+"""The wrapper for a node's own process: signals, logging, probes, and the exit code.
 
-0: stopped as asked. 1: the node could not start or go on; one line on standard error says why, or the log has a
-traceback if it was a bug. 2: the settings have mistakes, a line for each.
+Exit code 0 means that the node stopped on request. 1 means that it could not start or continue: a line on standard
+error says why, or the log has a traceback if it was a bug. 2 means that the settings have mistakes, with a line for
+each.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ EXIT_SETTINGS: Final = 2
 
 
 class StopRequest:
-    """A request to stop the node; `reason` names the sender. The node watches it, and ends its main function."""
+    """A request to stop the node; `reason` names the sender. The node's main function watches it and returns."""
 
     def __init__(self) -> None:
         self._event = trio.Event()
@@ -63,8 +64,8 @@ class NodeProcess:
         self.stop: Final = StopRequest()
         self.metrics: Final = Metrics()
         self.may_end_at_once: Callable[[], bool] = lambda: False
-        """Whether the process can end at once without harm, for example while it still recovers its logs. Then it does
-        so if its orderly stop takes longer than a moment.
+        """Whether the process can exit at once without harm, for example while it is still recovering its logs. If so,
+        it exits when an orderly stop takes longer than a moment.
         """
 
     def started(self) -> None:
@@ -75,10 +76,10 @@ class NodeProcess:
 
 
 def run_process(main: Callable[[NodeProcess], Awaitable[None]], settings: Settings, **bound: object) -> int:
-    """Run a node until it ends or a signal stops it. Returns the exit code. Each event in its log has `bound`.
+    """Run a node until it exits or a signal stops it. Returns the exit code. Each event in its log has `bound`.
 
-    SIGTERM and SIGINT ask for an orderly stop, and a second signal ends the process at once. `main` must return soon
-    after `process.stop` is requested.
+    SIGTERM and SIGINT ask for an orderly stop, and a second signal makes the process exit at once. `main` must return
+    soon after `process.stop` is requested.
     """
     impatience = _Impatience()
     raise_limit()
@@ -90,7 +91,7 @@ def run_process(main: Callable[[NodeProcess], Awaitable[None]], settings: Settin
         log.warning("variable ignored", reason=reason)
     try:
         trio.run(_run, main, settings, impatience)
-    except BaseException as error:  # noqa: BLE001 - the process ends here, and `report` tells why
+    except BaseException as error:  # noqa: BLE001 - the process exits here, and `report` says why
         return report(error, log_is_apart=settings.optional_str("barnabas.log.file") is not None)
     finally:
         impatience.end()
@@ -99,8 +100,8 @@ def run_process(main: Callable[[NodeProcess], Awaitable[None]], settings: Settin
 
 
 class _Impatience:
-    """Ends the process if it does not end by itself soon after it was told to. A thread that waits for the disk cannot
-    be interrupted.
+    """Forces the process to exit if it has not done so soon after a stop request. A thread that waits for the disk
+    cannot be interrupted.
     """
 
     def __init__(self) -> None:
@@ -109,7 +110,7 @@ class _Impatience:
     def begin(self, reason: str) -> None:
         self._timer = threading.Timer(_LAST_SECONDS, self._end_process, (reason,))
         self._timer.daemon = True
-        with suppress(RuntimeError):  # no more threads are available, but the process ends as soon as it can
+        with suppress(RuntimeError):  # no thread is available, but the process still exits as soon as it can
             self._timer.start()
 
     def end(self) -> None:
@@ -123,10 +124,10 @@ class _Impatience:
 
 
 def report(error: BaseException, *, log_is_apart: bool = False) -> int:
-    """Report the error that ended a process to standard error, and return its exit code. Accepts any error, also in
-    groups.
+    """Report the error that ended a process to standard error, and return its exit code. Accepts any error, even inside
+    a group.
 
-    `log_is_apart`: the log is not standard error, and also gets an event.
+    With `log_is_apart`, the log goes somewhere other than standard error, and gets an event too.
     """
     if settings_error := _first(error, SettingsError):
         print(*settings_error.mistakes, sep="\n", file=sys.stderr)

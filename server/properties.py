@@ -48,8 +48,8 @@ class Malformed:
 def read_properties(path: Path | str) -> tuple[list[Property], list[Malformed]]:
     """Like `parse_properties`, for a file. OSError if it cannot be read.
 
-    Java reads every file as ISO-8859-1. Here this is so only if the file is not UTF-8, and does not name another
-    encoding.
+    Java reads every file as ISO-8859-1. Here that encoding is used only if the file is not UTF-8, and does not name
+    another encoding.
     """
     try:
         return parse_properties(read_text(path, otherwise="latin-1"))
@@ -74,7 +74,7 @@ def parse_properties(text: str) -> tuple[list[Property], list[Malformed]]:
 
 
 def _logical_lines(text: str) -> Iterator[tuple[int, str]]:
-    """Lines joined where they are continued, without comments and empty ones, each with its first number."""
+    """The lines with continuations joined, each with its first line number. Skips comments and empty lines."""
     lines = re.split(r"\r\n|\n|\r", text)
     index = 0
     while index < len(lines):

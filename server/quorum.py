@@ -1,13 +1,13 @@
 """The shell around `raft.node`: one member of the metadata quorum, on trio.
 
-Every event goes to the core one by one: requests, answers, deadlines, finished syncs and appends. Then the core's
-`Ready` is carried out in order. A thread first writes the election state, and further events wait for that. The rest is
-done at once. A separate task syncs the log, with one sync for everything that was appended during the last one. Another
-task passes the committed batches to the application, in order, each once. If there is a snapshot, the application gets
-that first, and then what follows (`snapshot_keeper.py`).
+Events go to the core one at a time: requests, answers, deadlines, finished syncs and appends. Then the core's `Ready`
+is carried out in order. A thread first writes the election state, and further events wait for that. The rest is done at
+once. A separate task syncs the log, with one sync for everything that was appended during the last one. Another task
+passes the committed batches to the application, in order, each once. If there is a snapshot, the application gets that
+first, and then the batches after it (`snapshot_keeper.py`).
 
-Controllers serve the quorum's requests (`quorum_handlers`), and brokers only follow. `run` ends with an error if the
-disk fails, if the application cannot apply a committed record, or if an invariant breaks. Then the node must stop.
+Controllers serve the quorum's requests (`quorum_handlers`), and brokers only follow. `run` raises an error if the disk
+fails, if the application cannot apply a committed record, or if an invariant breaks. Then the node must stop.
 """
 
 from __future__ import annotations
@@ -66,15 +66,15 @@ FETCH_BYTES: Final = 1024 * 1024
 _READ_BYTES: Final = 1024 * 1024
 _YEAR_2025: Final = 1_735_689_600
 _LAST_EPOCH_BY_CLOCK: Final = 1 << 30
-"""However wrong a clock is, it cannot use up the epochs."""
+"""Caps the epochs that come from the clock, so that a wrong clock cannot use them all up."""
 _OLDER_COPY: Final = (
-    "the controllers' metadata log is older than what this node knows to be committed: they were restored from a"
-    " backup, or have lost their disks. Start this node again, and it goes on with the metadata that they have"
+    "the controllers' metadata log is older than what this node knows to be committed: they were restored from a "
+    "backup, or have lost their disks. Start this node again, and it continues with their metadata"
 )
 
 
 class NotLeader(WireError):
-    """This node does not lead the quorum, or no longer. Only the leader appends."""
+    """This node is not the quorum's leader, or no longer is. Only the leader appends."""
 
     def __init__(self) -> None:
         super().__init__(ErrorCode.NOT_CONTROLLER, "This node is not the active controller.")
@@ -109,9 +109,9 @@ class Quorum:
     ) -> None:
         """`random` returns numbers from 0 to less than 1, and `clock_ms` the wall clock.
 
-        `on_commit` gets every committed batch once, in order, except those that a snapshot replaces. `snapshots` makes
-        snapshots of what `on_commit` got, and takes them over. `on_leader_change(leader, epoch)` is called at once for
-        every new epoch, and when a leader is found or lost. If this node is the leader, the call comes only after
+        `on_commit` gets every committed batch once, in order, except those that a snapshot replaces. `snapshots` takes
+        and loads snapshots of the state that `on_commit` builds. `on_leader_change(leader, epoch)` is called at once
+        for every new epoch, and when a leader is found or lost. If this node is the leader, the call comes only after
         `on_commit` got everything before its epoch. From then on it may decide and append. `observe_commit` gets the
         seconds from each append here to its commit.
         """
@@ -198,8 +198,8 @@ class Quorum:
     def high_watermark(self) -> int | None:
         """The end of the committed part of this node's log. None until a leader has reported it.
 
-        The core knows it earlier: a new leader's first answer may have records, and before they are written, this node
-        notes on disk whom it follows.
+        The core knows it earlier. A new leader's first answer may contain records, and this node must record its new
+        leader on disk before it writes them.
         """
         return self._committed
 
@@ -218,9 +218,9 @@ class Quorum:
         return self._applied
 
     def locate_committed(self, offset: int, last_epoch: int, max_bytes: int) -> LogSlice | None:
-        """The position of the committed batches from `offset` on, for a node whose metadata end there in `last_epoch`.
+        """The position of the committed batches from `offset` on, for a node whose metadata ends there in `last_epoch`.
 
-        None if there are none, or if that node's metadata are from another log.
+        None if there are no such batches, or if that node's metadata is from another log.
         """
         end, view = self._committed or 0, self._node.log
         if not view.start_offset <= offset < end or view.divergence(offset, last_epoch) is not None:
@@ -272,8 +272,8 @@ class Quorum:
     async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Take part in the quorum until cancelled, and then close the log.
 
-        If the node cannot go on, raises a group with the cause: NodeFailure if the disk failed, otherwise the error of
-        a bug.
+        If the node cannot continue, raises a group with the cause: NodeFailure if the disk failed, otherwise the error
+        of a bug.
         """
         try:
             async with trio.open_nursery() as nursery:
@@ -313,14 +313,14 @@ class Quorum:
             log.error("metadata log not closed", reason=str(error))
 
     def _feed(self, event: Event) -> None:
-        """Step an event now, or after those that are being carried out."""
+        """Pass an event to the core now, or after the events that are in progress."""
         self._events.append(event)
         if not self._is_busy:
             self._is_busy = True
             self._go_on()
 
     def _go_on(self, ready: Ready | None = None) -> None:
-        """Carry out the rest of the last step, and then step the waiting events."""
+        """Carry out the rest of the last step, and then pass the waiting events to the core."""
         try:
             if ready is not None:
                 self._carry_out(ready)
@@ -334,7 +334,7 @@ class Quorum:
                     self._unwritten_state = ready.election_state
                     self._state_bell.ring()
                 self._carry_out(ready)
-        except Exception as error:  # noqa: BLE001 - whoever caused the step cannot help; `run` raises it
+        except Exception as error:  # noqa: BLE001 - the caller cannot handle it; `run` raises it
             log.error("the quorum cannot go on", state=str(self._node), error=repr(error))
             self._failure = NodeFailure(_OLDER_COPY) if isinstance(error, CommittedDataLost) else error
             self._failed.set()
@@ -351,8 +351,8 @@ class Quorum:
         self._go_on(ready)
 
     async def _write_states(self) -> None:
-        """For a broker, which has no vote to remember. The file only makes its next start quicker, so a slow disk must
-        not keep it from looking for a new controller.
+        """Write the election state in the background. This is for brokers, which have no vote to remember. The file
+        only speeds up the next start, so a slow disk must not delay the search for a new controller.
         """
         while True:
             await self._state_bell.wait()
@@ -425,8 +425,8 @@ class Quorum:
             self._feed(ResponseReceived(correlation, response))
 
     def _refused(self, message: ResponseMessage, reason: str) -> None:
-        """A peer's answer shows that it is in another quorum. A node that does not belong here must stop, and a member
-        goes on.
+        """A peer's answer shows that it is in another quorum. A node that does not belong here must stop, but a member
+        continues.
         """
         is_stranger = isinstance(self._node.role, Observer) and not self._is_known
         if is_stranger and getattr(message, "error_code", None) == ErrorCode.INCONSISTENT_CLUSTER_ID:
@@ -495,7 +495,7 @@ class Quorum:
                 self._announce_own_leadership()
 
     async def read_committed(self, offset: int) -> list[CommittedBatch]:
-        """The committed batches from `offset` on, up to a limit of bytes. There must be one."""
+        """The committed batches from `offset` on, up to a limit of bytes. At least one must exist."""
         high_watermark = self._committed or 0
         place = self.metadata_log.locate(offset, _READ_BYTES, high_watermark)
         assert place is not None, f"nothing at {offset}, though committed up to {high_watermark}"
@@ -507,9 +507,7 @@ class Quorum:
         return [committed_batch(batch) for batch in whole_batches(data, high_watermark)]
 
     async def load_snapshot(self, applied: int, source: SnapshotSource) -> int | None:
-        """Have `source` take over the newest snapshot, if it needs that after `applied` records. Returns the offset
-        behind it.
-        """
+        """Load the newest snapshot into `source` if needed after `applied` records. Returns the offset after it."""
         return await self._snapshots.load(applied, source)
 
     def _observe_commits(self) -> None:

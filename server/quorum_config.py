@@ -46,7 +46,7 @@ def bootstrap_servers(settings: Settings, listener: str) -> tuple[VoterEndpoint,
 
 
 def snapshot_limits(settings: Settings) -> SnapshotLimits:
-    """When to write snapshots of the metadata, and how long they and the log behind them stay."""
+    """When to write snapshots of the metadata, and how long to keep them and the log that they cover."""
     return SnapshotLimits(
         max_bytes=settings.int("metadata.log.max.record.bytes.between.snapshots"),
         max_seconds=settings.seconds("metadata.log.max.snapshot.interval.ms"),
@@ -56,7 +56,7 @@ def snapshot_limits(settings: Settings) -> SnapshotLimits:
 
 
 def metadata_log_config(settings: Settings) -> LogConfig:
-    """The metadata log gets new segments as configured. `SnapshotLimits` says when old ones go."""
+    """The metadata log gets new segments as configured. `SnapshotLimits` says when old segments are deleted."""
     return LogConfig(
         segment_bytes=settings.int("metadata.log.segment.bytes"),
         segment_ms=settings.int("metadata.log.segment.ms"),

@@ -51,8 +51,8 @@ class QuorumHandlers:
     # --- DescribeQuorum ---
 
     def describe_quorum(self, body: DescribeQuorumRequest, version: int) -> DescribeQuorumResponse:
-        """The answer to any client. Only the leader knows how far the others are. Its high watermark is -1 until it has
-        committed something itself, as in Apache Kafka.
+        """The answer to any client. Only the leader knows the progress of the others. Its high watermark is -1 until it
+        has committed something itself, as in Apache Kafka.
         """
         asked = {topic.topic_name: [p.partition_index for p in topic.partitions] for topic in body.topics}
         role = self._quorum.role

@@ -84,7 +84,7 @@ class Peers:
             self._note(place, f"no answer within {self._timeout:g} s")
             self._failed(message.correlation, False)
         except (ConnectionLost, LocalProtocolError) as error:
-            # LocalProtocolError: the peer has no version that can express this request.
+            # LocalProtocolError: the peer supports no version that can express this request.
             self._note(place, str(error))
             self._failed(message.correlation, isinstance(error, ConnectionLost))
         else:

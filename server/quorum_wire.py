@@ -60,7 +60,7 @@ class _NamedEndpoint(Protocol):
 
 
 def request_to_wire(request: raft.Request, max_bytes: int) -> RequestMessage:
-    """The request for the wire. `max_bytes` limits the answer to a fetch."""
+    """The request in wire format. `max_bytes` limits the answer to a fetch."""
     match request:
         case raft.VoteRequest():
             return _vote_to_wire(request)
@@ -121,7 +121,7 @@ def _end_to_wire(request: raft.EndQuorumEpochRequest) -> end_quorum_epoch.EndQuo
 
 
 def _fetch_to_wire(request: raft.FetchRequest, max_bytes: int) -> fetch.FetchRequest:
-    # A leader of an earlier release sends a batch nevertheless.
+    # A leader on an earlier release sends a batch anyway.
     max_bytes = max_bytes if request.wants_records else 0
     partition = fetch.FetchRequest.FetchPartition(
         partition=0,
@@ -241,7 +241,7 @@ def _fetch_from_wire(message: fetch.FetchRequest) -> raft.FetchRequest | None:
 def response_to_wire(
     response: raft.Response, version: int, *, records: Part | None = None, log_start_offset: int = 0
 ) -> ResponseMessage:
-    """The response for the wire. `records` are those of a fetch."""
+    """The response in wire format. `records` is for the response to a fetch."""
     if isinstance(response, raft.FetchResponse):
         return _fetched_to_wire(response, version, records, log_start_offset)
     kind: Any = _WIRE_RESPONSES[type(response)]

@@ -1,8 +1,8 @@
-"""The quotas of clients: which limit counts for a client, and how long it must pause if it has used more. A core.
+"""Client quotas: which limit applies to a client, and how long the client must pause if it exceeds the limit. A core.
 
-Of all entities that a client fits, the most specific one with a limit counts, in Kafka's order. A limit for a user is
-shared by all clients of that user, and one for a client id by all users with it. A default gives each a limit of its
-own.
+Of all entities that match a client, the most specific one with a limit applies, in Kafka's order. A user's limit is
+shared by all of that user's clients. A client id's limit is shared by all users with that id. A default gives each user
+or client id a separate limit.
 """
 
 from __future__ import annotations
@@ -34,9 +34,7 @@ _KEYS: Final[tuple[str, ...]] = (
 
 
 class Quota:
-    """One kind of quota, such as `producer_byte_rate`. A client that was idle may use at once what comes in `burst`
-    seconds.
-    """
+    """One kind of quota, such as `producer_byte_rate`. An idle client saves up at most `burst` seconds' worth."""
 
     def __init__(self, key: str, burst: float) -> None:
         self.key: Final = key
@@ -46,7 +44,7 @@ class Quota:
         self._forget_above = _FORGET_ABOVE
 
     def configure(self, quotas: QuotasImage) -> None:
-        """These are the limits from now on. What was used before still counts."""
+        """Set the limits. Earlier usage still counts."""
         self._limits = {entity: limits[self.key] for entity, limits in quotas.limits.items() if self.key in limits}
 
     def of(self, user: str, client_id: str, now: float) -> TokenBucket | None:
@@ -87,7 +85,7 @@ class Quota:
 
 
 class ClientQuotas:
-    """The quotas that a broker applies to what clients send, get and make it do."""
+    """The quotas that a broker applies to the data that clients send and receive, and to the work that they cause."""
 
     def __init__(self, window_count: int, window_seconds: float) -> None:
         """`quota.window.num` and `quota.window.size.seconds`."""
@@ -102,11 +100,11 @@ class ClientQuotas:
         self._connections: Final = Quota(CONNECTION_CREATION_RATE, burst)
         self._window: Final = window_seconds
         self.is_on = False
-        """Whether anybody has a limit."""
+        """Whether any limit is set."""
         self._configured = QuotasImage()
 
     def configure(self, quotas: QuotasImage) -> None:
-        """These are the limits from now on."""
+        """Set the limits."""
         if quotas is not self._configured:
             self._configured = quotas
             self.is_on = bool(quotas.limits)
@@ -114,14 +112,14 @@ class ClientQuotas:
                 quota.configure(quotas)
 
     def worked(self, user: str, client_id: str, seconds: float, now: float) -> None:
-        """The node was busy for so long with a client's request."""
+        """Record that the node spent this many seconds on a client's request."""
         if (bucket := self._worked.of(user, client_id, now)) is not None:
             bucket.take(100 * seconds, now)
 
     def pause_after(
         self, user: str, client_id: str, now: float, *, produced: int = 0, consumed: int = 0, asked: float = 0.0
     ) -> float:
-        """The seconds for which a client must pause after a request that produced or consumed so many bytes. The
+        """The seconds for which a client must pause after a request that produced or consumed this many bytes. The
         controller may have `asked` for a pause.
         """
         pauses = {CONTROLLER_MUTATION_RATE: asked}
@@ -135,7 +133,7 @@ class ClientQuotas:
         return self._counted(key, pauses[key])
 
     def pause_after_connecting(self, host: str, now: float) -> float:
-        """The seconds until a new connection from this host is refused, if there were too many. Otherwise 0."""
+        """The seconds to wait before refusing a new connection if this host has opened too many. Otherwise 0."""
         bucket = self._connections.of_address(host, now)
         if bucket is None:
             return 0.0

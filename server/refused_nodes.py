@@ -1,6 +1,6 @@
-"""Tells the operator of nodes that are refused here, because their user may not act as a node.
+"""Warns the operator about nodes that are refused because their user may not act as a node.
 
-Nodes then form no cluster, or one without some of them, and only this side knows by which name the other one came.
+The nodes then form no cluster, or an incomplete one. Only the refusing node knows which user name the other node had.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ log = get_logger(__name__)
 _AS_A_NODE: Final = on_cluster(AclOperation.CLUSTER_ACTION)
 _MOST: Final = 100
 _UNKNOWN: Final = (
-    "if this is a node of the cluster, let it show who it is: ssl.client.auth=required on this listener, or a protocol "
-    "with SASL"
+    "if this is a node of the cluster, make it authenticate: ssl.client.auth=required on this listener, or a "
+    "protocol with SASL"
 )
 _KNOWN: Final = (
     "if this is a node of the cluster, add its user to super.users on all nodes; ssl.principal.mapping.rules makes the "
@@ -36,7 +36,7 @@ class RefusedNodes:
         self._told: Final[set[str]] = set()
 
     def note(self, request: Request[Any], action: Action) -> None:
-        """The sender may not do this."""
+        """Called when the sender may not perform this action."""
         user = str(request.principal)
         if action != _AS_A_NODE or user in self._told or len(self._told) >= _MOST:
             return

@@ -1,6 +1,6 @@
 """The senders of requests, and what they may do.
 
-A decision is remembered until the ACLs change. So if a client asks for the same again, this costs a look into a dict.
+A decision is remembered until the ACLs change. A repeated check therefore costs one dict lookup.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _MOST_REMEMBERED: Final = 10_000
 @dataclass(frozen=True, slots=True)
 class Rights:
     """The rules of a node's cluster. `image` returns the newest metadata, and `refused` gets each refused request.
-    `creates_topics`: a question about a topic may create it. `are_known`: whether the node has read the ACLs.
+    `creates_topics`: a Metadata request may create a topic. `are_known`: whether the node has read the ACLs.
     """
 
     authorizer: Authorizer
@@ -51,7 +51,7 @@ class Subject:
         self._remembered: dict[Action, bool] = {}
 
     def may(self, action: Action) -> bool:
-        """Whether it is allowed now."""
+        """Whether the action is allowed now."""
         acls = self._image().acls
         if acls is not self._acls:
             self._acls, self._remembered = acls, {}
@@ -64,12 +64,12 @@ class Subject:
         return allowed
 
     def may_any(self, operation: AclOperation, resource: AclResource) -> bool:
-        """Whether it may be allowed on some resource of this type."""
+        """Whether the operation may be allowed on some resource of this type."""
         rights = self.rights
         return rights.authorizer.allows_any(rights.image().acls, self.name, self.host, operation, resource)
 
     def operations(self, resource: AclResource, name: str, possible: int) -> int:
-        """The bit field of what is allowed on a resource, of the operations that are `possible`."""
+        """The bit field of the `possible` operations that are allowed on a resource."""
         return sum(
             1 << operation
             for operation in AclOperation

@@ -38,13 +38,13 @@ def _broker(settings: Settings) -> Settings:
         "process.roles": "broker",
         "listeners": _listeners(settings, "listeners", of_controller=False),
         "http.listener": "none",
-        MIN_INSYNC_REPLICAS: None,  # It counts for the controller.
+        MIN_INSYNC_REPLICAS: None,  # It applies to the controller.
     }
     if settings.is_set("advertised.listeners"):
         changes["advertised.listeners"] = _listeners(settings, "advertised.listeners", of_controller=False)
     voters = settings.list("controller.quorum.voters")
     if voters and all("@" in voter for voter in voters):
-        changes["controller.quorum.voters"] = None  # This node is one of them, but not as a broker.
+        changes["controller.quorum.voters"] = None  # This node is a voter, but not in its broker role.
         if not settings.list("controller.quorum.bootstrap.servers"):
             changes["controller.quorum.bootstrap.servers"] = ",".join(voter.partition("@")[2] for voter in voters)
     return settings.changed(changes)

@@ -1,7 +1,8 @@
-"""The limits on connections: how many there may be, and how many new ones a second. A core.
+"""The limits on connections: their total number, and the number of new ones per second. A core.
 
-If there are too many in all or at one listener, more wait to be accepted. From one host, more are closed at once. The
-listener for other brokers has only its own limits, so that clients cannot keep brokers apart.
+If the node or a listener has too many connections, new ones wait to be accepted. If a host has too many, its new ones
+are closed at once. Only its own limits apply to the inter-broker listener, so that clients cannot cut brokers off from
+each other.
 """
 
 from __future__ import annotations
@@ -48,9 +49,9 @@ class Room:
         self._total = 0
 
     def prepare(self, settings: Settings, listeners: Sequence[str] | None = None) -> Callable[[], None]:
-        """Check new limits. The result puts them into force. Connections that are already open stay.
+        """Check new limits. Returns a function that applies them. Connections that are already open stay.
 
-        `listeners` are those that there will be, if they change too.
+        `listeners` has the new listeners, if they change too.
         """
         names = self._listeners if listeners is None else listeners
         limits = _Limits(settings, names)
@@ -65,7 +66,7 @@ class Room:
         return self._between_brokers if len(self._listeners) > 1 else None
 
     def wait(self, listener: str, now: float) -> float:
-        """The seconds until the listener may accept a connection. Infinity: not before another one has closed."""
+        """The seconds until the listener may accept a connection. Infinity means that one must close first."""
         if self._by_listener[listener] >= self._limits.count_of.get(listener, _NO_LIMIT):
             return inf
         if listener != self._protected and self._total >= self._limits.count:
@@ -97,7 +98,7 @@ class Room:
 
 
 def _own(settings: Settings, listener: str, name: str) -> int:
-    """The listener's own limit. That of the node is for all listeners together."""
+    """The listener's own limit. The node's limit applies to all listeners together."""
     if settings.free_text(f"listener.name.{listener.lower()}.{name}") is None:
         return _NO_LIMIT
     value = settings.of_listener(listener, name)

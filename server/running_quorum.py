@@ -1,9 +1,9 @@
 """Looks for a running quorum before a controller's directory is formatted or restored.
 
-Say that controller 2 of three has lost its disk. If it came back with a vote and an empty log, it could elect
-controller 3, which may lack records that 1 and 2 have committed (KAFKA-14077). So the leader is asked whether it counts
-on this node. While no leader is known, the controllers that run are asked whether they would vote for a log like the
-new one. In a new cluster they would, because their own logs are as empty.
+Suppose that controller 2 of three has lost its disk. If it came back with a vote and an empty log, it could elect
+controller 3, which may lack records that 1 and 2 have committed (KAFKA-14077). So the leader is asked whether it relies
+on this node. While no leader is known, the running controllers are asked whether they would vote for a log like the new
+one. In a new cluster they would, because their own logs are empty too.
 """
 
 from __future__ import annotations
@@ -40,13 +40,13 @@ _PROBE_SECONDS: Final = 2.0
 _ANSWER_SECONDS: Final = 30.0
 _PAUSE_SECONDS: Final = 0.2
 _CONTROLLERS: Final = 2
-"""The type of endpoint in DescribeCluster."""
+"""The endpoint type for controllers in DescribeCluster."""
 _NOBODY: Final = ReplicaKey((1 << 31) - 1)
 """A candidate that no voter set has. The others may know this node with another directory, and refuse it for that."""
 
 
 class _Verdict(Enum):
-    """What a server says of this node's vote."""
+    """A server's verdict on whether this node may become a voter."""
 
     NO_QUORUM = auto()
     YES = auto()
@@ -59,18 +59,18 @@ class _Answer(NamedTuple):
     verdict: _Verdict
     reason: str = ""
     leader: VoterEndpoint | None = None
-    """Whom to ask instead."""
+    """The leader to ask instead."""
 
 
 async def refuse_to_revive_a_voter(
     network: Network, settings: Settings, log_end: EpochOffset = FIRST, on_wait: Callable[[str], object] = log.info
 ) -> None:
     """Raise NodeFailure if this node would become a first voter of a cluster whose quorum is already running, unless
-    that quorum has never counted on it. `log_end` is the end of the node's new log.
+    that quorum has never relied on it. `log_end` is the end of the node's new log.
 
     Asks the quorum's bootstrap servers. If a server accepts no connection within two seconds, it counts as not running,
     as in a new cluster. If it accepts one, it gets time to answer, and the quorum gets time to elect a leader.
-    `on_wait` is told why if that takes more than a few seconds.
+    `on_wait` is called with the reason if that takes more than a few seconds.
     """
     servers, node_id = {*bootstrap_servers(settings, listener="")}, settings.int("node.id")
     network = network_to(controller_listener(settings), settings, network)
@@ -125,7 +125,7 @@ async def _ask(
 
 
 async def _ask_leader(connection: ClientConnection, node_id: int) -> _Answer | None:
-    """None from a server that does not lead."""
+    """Returns None if the server is not the leader."""
     topic = DescribeQuorumRequest.TopicData(
         topic_name=METADATA_TOPIC, partitions=[DescribeQuorumRequest.PartitionData(partition_index=0)]
     )
@@ -140,7 +140,7 @@ async def _ask_leader(connection: ClientConnection, node_id: int) -> _Answer | N
     if own.log_end_offset < 0 and node_id not in await _registered_controllers(connection):
         if partition.high_watermark < 0:
             return _Answer(_Verdict.UNKNOWN, f"leader {partition.leader_id} has not committed anything yet")
-        # All that is committed is on a majority of others.
+        # A majority of the other voters has every committed record.
         return _Answer(_Verdict.YES)
     directory = own.replica_directory_id
     return _Answer(
@@ -164,7 +164,7 @@ async def _registered_controllers(connection: ClientConnection) -> set[int]:
 
 
 async def _ask_voter(connection: ClientConnection, log_end: EpochOffset) -> _Answer:
-    """Whether the server would vote for a log with this end. It would not if it hears a leader."""
+    """Whether the server would vote for a log with this end. It would not if it is in contact with a leader."""
     epoch, end = 0, FIRST
     while True:
         question = VoteRequest(cluster_id=None, epoch=epoch, candidate=_NOBODY, voter=None, log_end=end, pre_vote=True)
@@ -178,6 +178,6 @@ async def _ask_voter(connection: ClientConnection, log_end: EpochOffset) -> _Ans
                 f"the controller at {connection.address} has metadata already, and its quorum has no leader now",
                 response.endpoint,
             )
-        epoch, end = response.epoch, log_end  # to ask in a later epoch than the server's would disturb it
+        epoch, end = response.epoch, log_end  # asking in a later epoch would disturb the server
         if end.epoch > epoch:
             return _Answer(_Verdict.NO_QUORUM)

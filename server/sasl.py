@@ -1,4 +1,4 @@
-"""The nodes' side of SASL's conversations: PLAIN (RFC 4616) and SCRAM (RFC 5802). A core.
+"""The nodes' side of SASL exchanges: PLAIN (RFC 4616) and SCRAM (RFC 5802). A core.
 
 `client/sasl.py` has the client's side, and shows the messages.
 """
@@ -28,7 +28,7 @@ _OTHER_IDENTITY: Final = "Authentication failed: Client requested an authorizati
 
 class LoginRefused(Exception):
     """The text is for the client. It does not say whether there is such a user. `detail` is for the node's log, and
-    `user` is the name that the client has given, if it has.
+    `user` is the name that the client gave, if any.
     """
 
     def __init__(self, text: str, detail: str | None = None, user: str = "") -> None:
@@ -46,7 +46,7 @@ class Exchange(Protocol):
     """One attempt to log in."""
 
     expires: float | None
-    """The end of what the client has shown, in seconds since 1970. None if it has no end."""
+    """When the client's credentials expire, in seconds since 1970. None if they never do."""
 
     def answer(self, message: bytes, now: float) -> tuple[bytes, Principal | None]:
         """The reply to the client's message, and the user if this was the last one. Raises LoginRefused. `now` is in
@@ -82,7 +82,7 @@ class PlainExchange:
 
 @dataclass(frozen=True, slots=True)
 class TokenLogin:
-    """The data that check a login with a delegation token. `expires` is in seconds since 1970."""
+    """The data needed to check a login with a delegation token. `expires` is in seconds since 1970."""
 
     credential: UserScramCredentialRecord
     owner: Principal

@@ -1,7 +1,7 @@
-"""Rules between two settings of a node that are each legal: which pairs cannot work, and which work badly.
+"""Rules for pairs of node settings that are each legal on their own, but together cannot work or work badly.
 
-A rule names the smaller setting first. Most are Apache Kafka's; those that it does not check are marked, because a node
-that breaks them would start, call itself ready, and be of no use.
+A rule names the smaller setting first. Most rules are Apache Kafka's. The others are marked; they are checked here
+because a node that breaks them would start and report that it is ready, but be useless.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class Rule:
     unless_below: int | None = None
 
     def broken(self, settings: Settings) -> str | None:
-        """The mistake, with both settings and the place of one. None if the rule is kept."""
+        """The error message, with both settings and the location of one of them. None if the rule holds."""
         small, large = settings.peek(self.smaller), settings.peek(self.larger)
         if not isinstance(small, int) or not isinstance(large, int):
             return None
@@ -51,9 +51,7 @@ def _bounds() -> Iterator[Rule]:
             yield Rule(value, highest, "groups that set nothing would be out of bounds")
         heartbeat, session = f"group.{kind}.heartbeat.interval.ms", f"group.{kind}.session.timeout.ms"
         yield Rule(heartbeat, session, "members would expire between two heartbeats", strictly=True)
-    yield Rule(
-        "group.streams.num.standby.replicas", "group.streams.max.standby.replicas", "it is the most there may be"
-    )
+    yield Rule("group.streams.num.standby.replicas", "group.streams.max.standby.replicas", "that is the maximum")
 
 
 _NO_TOPICS: Final = "records would be too young for compaction until they are overdue, and no topic could be created"

@@ -28,7 +28,7 @@ _FOR_SCRIPTS: Final = frozenset(
         "KAFKA_VERSION",
     }
 )
-"""Apache Kafka's start scripts read these. They are no settings of its nodes."""
+"""Apache Kafka's start scripts read these. They are not node settings."""
 
 
 class Variable(NamedTuple):
@@ -40,7 +40,7 @@ class Variable(NamedTuple):
 
 
 def own_variables(environment: Mapping[str, str]) -> Iterator[Variable]:
-    """BARNABAS_NODE_ID is node.id, BARNABAS_LOG_LEVEL is barnabas.log.level: no name has an underscore."""
+    """BARNABAS_NODE_ID is node.id, BARNABAS_LOG_LEVEL is barnabas.log.level. No setting's name has an underscore."""
     definitions = node_definitions()
     for variable, text in sorted(environment.items()):
         if variable.startswith(OWN_PREFIX) and variable not in _CLIENT_VARIABLES:

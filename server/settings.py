@@ -1,7 +1,7 @@
-"""A node's settings: a properties file, environment variables above it, `--override name=value` on top.
+"""A node's settings. Environment variables override the properties file, and `--override name=value` overrides both.
 
 Names, types, defaults and legal values are Kafka's (see `definitions`). All mistakes are found before anything starts.
-Each has a line of its own, with its place. Settings that no part of this node has read are known too: see `unread`.
+Each is reported on its own line, with its location. `unread` lists the settings that no part of this node has read.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _StrList: TypeAlias = list[str]
 
 HIDDEN: Final = "[hidden]"
 CONFIG_PROVIDERS: Final = "config.providers"
-# Kafka looks only at the beginning of these names. The rest is the name of a listener, a mechanism, or a plugin's own
+# Kafka checks only the prefix of these names. The rest is the name of a listener, a mechanism, or a plugin's own
 # setting.
 _OPEN_PREFIXES: Final = ("listener.name.", "config.providers.", "rsm.config.", "rlmm.config.")
 
@@ -69,8 +69,8 @@ class Settings:
         self._values: dict[str, Value] = {}
         self._read: set[str] = {CONFIG_PROVIDERS}
         self.ignored: Final[list[str]] = []
-        """Variables that are no settings, with a line for each, as in SettingsError. Other programs may have set them:
-        Kubernetes makes BARNABAS_PORT and more for a service called barnabas.
+        """Variables that are not settings, with a line for each, as in SettingsError. Other programs may have set them:
+        Kubernetes sets BARNABAS_PORT and more for a service called barnabas.
         """
         mistakes: list[str] = []
         for entry in _resolved(list(given)):
@@ -104,7 +104,7 @@ class Settings:
     ) -> Settings:
         """Read a file (None: no file). `overrides` are `name=value`; `environment` is os.environ or {} to ignore it.
 
-        `with_kafka_variables`: also KAFKA_NODE_ID and its like count, as in the official image of Apache Kafka.
+        With `with_kafka_variables`, variables such as KAFKA_NODE_ID apply too, as in the official Apache Kafka image.
         """
         file = () if path is None else _from_file(path)
         variables = [*own_variables(environment or {})]
@@ -118,8 +118,8 @@ class Settings:
         return cls(Given(name, value_text(value) or "", "settings") for name, value in values.items())  # type: ignore[arg-type]
 
     def changed(self, changes: Mapping[_Str, _Str | None], *, apart: _Bool = False) -> Settings:
-        """The same settings with other values. None removes one. A setting that is read there also counts as
-        read here, except with `apart`.
+        """A copy with some values changed. None removes a setting. Reading a setting from the copy also marks it as
+        read here, unless `apart` is true.
         """
         kept = [entry for name, entry in self._given.items() if name not in changes]
         new = [Given(name, text, self.place(name)) for name, text in changes.items() if text is not None]
@@ -166,8 +166,8 @@ class Settings:
         return self.peek(name)
 
     def of_listener(self, listener: _Str, name: _Str, mechanism: _Str = "") -> Value:
-        """A listener's own value (`listener.name.LISTENER.NAME`), or else that of NAME. With a mechanism of SASL, first
-        the listener's value for that (`listener.name.LISTENER.MECHANISM.NAME`).
+        """A listener's own value (`listener.name.LISTENER.NAME`), or else the value of NAME. With a SASL mechanism, the
+        listener's value for that mechanism comes first (`listener.name.LISTENER.MECHANISM.NAME`).
         """
         own = f"listener.name.{listener.lower()}.{mechanism.lower()}.{name}"
         if not mechanism or own not in self._given:
@@ -264,7 +264,7 @@ def _number(value: Value) -> float:
 
 
 def _resolved(given: list[Given]) -> list[Given]:
-    """The same with the values that `config.providers` has."""
+    """The same settings, with references to `config.providers` resolved."""
     values = {entry.name: entry.text for entry in given}
     if not values.get(CONFIG_PROVIDERS):
         return given

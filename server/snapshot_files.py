@@ -4,7 +4,7 @@
     ....checkpoint.part      being written or fetched; the next start removes it
     ....checkpoint.damaged   could not be read, and was set aside
 
-The first checkpoint, 0-0, is from `format` and always stays. It is no snapshot.
+The first checkpoint, 0-0, is from `format` and always stays. It is not a snapshot.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _HEADER_BYTES: Final = 64 * 1024
 
 
 class SnapshotFiles:
-    """See the module. `kept` has the snapshots, oldest first. What waits for the disk is for threads."""
+    """See the module. `kept` has the snapshots, oldest first. Methods that wait for the disk must run in a thread."""
 
     def __init__(self, disk: Disk, folder: str) -> None:
         self._disk = disk
@@ -95,7 +95,7 @@ class SnapshotFiles:
         return file
 
     def write_part(self, end: EpochOffset, position: int, data: Buffer) -> None:
-        """A part of a snapshot from another node."""
+        """Write a part of a snapshot that comes from another node."""
         file = self.begin(end) if position == 0 else self._disk.open(self.path(end) + _PART)
         try:
             file.pwritev((data,), position)
@@ -122,7 +122,7 @@ class SnapshotFiles:
         return size
 
     def add(self, kept: Kept) -> None:
-        """`finish` has ended."""
+        """Register a snapshot after `finish` has returned."""
         self.kept = sorted([*(each for each in self.kept if each.end != kept.end), kept], key=_end_offset)
 
     def forget(self, gone: Iterable[Kept]) -> None:
@@ -132,7 +132,7 @@ class SnapshotFiles:
             self._disk.remove(self.path(each.end))
 
     def discard(self, end: EpochOffset) -> None:
-        """Remove what was written of a snapshot that will not be finished."""
+        """Remove the partial file of a snapshot that will not be finished."""
         self._disk.remove(self.path(end) + _PART)
 
     # --- sending ---

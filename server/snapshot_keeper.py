@@ -1,8 +1,8 @@
-"""Writes, loads and receives the snapshots of one member of the quorum, and trims its log behind them.
+"""Writes, loads and receives the snapshots of one member of the quorum, and trims its log up to them.
 
-A snapshot is written batch by batch on the event loop, which serves others after each. The state that it shows never
-changes meanwhile. Before a snapshot gets its name, the log up to its end is on disk, so the next start reads the log
-from there on.
+A snapshot is written batch by batch on the event loop, which runs other tasks between batches. The state being written
+does not change during that time. Before a snapshot gets its name, the log up to its end is on disk, so the next start
+reads the log from there on.
 """
 
 from __future__ import annotations
@@ -40,12 +40,12 @@ _NO_ROOM: Final = (errno.ENOSPC, errno.EDQUOT)
 
 
 class SnapshotSource(Protocol):
-    """The state that the committed records make."""
+    """The state that results from the committed records."""
 
     def take(self, epochs: Sequence[tuple[int, int]]) -> tuple[EpochOffset, Iterable[bytes]] | None:
-        """The end of the last record in the state, and the records that make it anew. None if there is no state yet.
+        """The end of the last record in the state, and the records that rebuild it. None if there is no state yet.
 
-        `epochs`: those in the log, each with the offset at which it starts.
+        `epochs` has the epochs in the log, each with the offset at which it starts.
         """
         ...
 
@@ -54,7 +54,7 @@ class SnapshotSource(Protocol):
         ...
 
     def read(self, end: EpochOffset, records: Sequence[bytes]) -> Callable[[], None]:
-        """Make the state of a snapshot, in a thread. The result is called on the event loop, and takes it over."""
+        """Build the state from a snapshot, in a thread. Returns a function that installs it on the event loop."""
         ...
 
 
@@ -91,7 +91,7 @@ class SnapshotKeeper:
     # --- writing ---
 
     def committed(self, batches: Sequence[CommittedBatch]) -> None:
-        """The state has these records too."""
+        """Note that these batches have been applied to the state."""
         self._new_bytes += sum(len(record) for batch in batches for record in batch.records)
         self._timestamp_ms = max(self._timestamp_ms, batches[-1].timestamp_ms)
         if self._is_due():
@@ -103,10 +103,10 @@ class SnapshotKeeper:
         return now >= self._not_before and self._limits.is_due(self._new_bytes, now - self._since, last_size)
 
     async def run(self) -> None:
-        """Write snapshots when they are due, for ever."""
+        """Write snapshots when they are due, forever."""
         self._since = trio.current_time()
         while True:
-            # Once the time is over, the next record makes a snapshot due.
+            # Once the interval has passed, the next record makes a snapshot due.
             rest = self._since + self._limits.max_seconds - trio.current_time()
             with trio.move_on_after(rest if rest > 0 else math.inf):
                 await self._bell.wait()
@@ -131,7 +131,7 @@ class SnapshotKeeper:
             await self._write_content(end, content)
         except StorageError:
             with suppress(StorageError):
-                self._files.discard(end)  # it may take the room that the log needs
+                self._files.discard(end)  # it may use space that the log needs
             raise
         await self._flush()
         kept = Kept(end, await self._threads(partial(self._files.finish, end)), timestamp_ms)
@@ -167,10 +167,10 @@ class SnapshotKeeper:
     # --- loading ---
 
     async def load(self, applied: int, source: SnapshotSource | None = None) -> int | None:
-        """Load the newest snapshot, if the state after `applied` records needs it. Returns the offset behind it.
+        """Load the newest snapshot, if the state after `applied` records needs it. Returns the offset after it.
 
-        At the start this is quicker than the log. Later the log may no longer have what follows. `source`: a second
-        state in this process, which is to take over the snapshot.
+        At startup this is faster than replaying the log. Later, the log may no longer have the next records. `source`
+        is a second state in this process, which should load the snapshot.
         """
         view = self._node.log
         end = view.snapshot
@@ -180,7 +180,7 @@ class SnapshotKeeper:
             take_over, timestamp_ms = await self._threads(partial(self._read, end, source or self._source))
         except CorruptCheckpoint as error:
             if view.snapshot != end:
-                return applied  # the log begins behind another one now
+                return applied  # the log now begins after another snapshot
             raise NodeFailure(f"a snapshot of the metadata is damaged: {error}") from None
         take_over()
         if source is None:

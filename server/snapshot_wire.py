@@ -16,7 +16,7 @@ from barnabas.server.snapshot_files import SnapshotFiles
 
 
 def snapshot_request_to_wire(request: raft.FetchSnapshotRequest, max_bytes: int) -> FetchSnapshotRequest:
-    """The request for the wire."""
+    """The request in wire format."""
     partition = FetchSnapshotRequest.PartitionSnapshot(
         current_leader_epoch=request.epoch,
         snapshot_id=FetchSnapshotRequest.SnapshotId(end_offset=request.end.offset, epoch=request.end.epoch),
@@ -50,7 +50,7 @@ def snapshot_request_from_wire(message: FetchSnapshotRequest) -> raft.FetchSnaps
 def snapshot_part_to_wire(
     response: raft.FetchSnapshotResponse, version: int, files: SnapshotFiles, max_bytes: int
 ) -> FetchSnapshotResponse:
-    """The response for the wire, with the bytes that were asked for."""
+    """The response in wire format, with the bytes that were asked for."""
     if response.error is ErrorCode.INCONSISTENT_CLUSTER_ID:
         return FetchSnapshotResponse(error_code=response.error)
     error, data, end, size = response.error, b"", response.end or EpochOffset(0, 0), 0

@@ -1,4 +1,4 @@
-"""A node's own properties, which count for every setting that no request has changed."""
+"""A node's own properties, which apply to every setting that no request has changed."""
 
 from __future__ import annotations
 

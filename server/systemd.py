@@ -1,8 +1,8 @@
 """Tells systemd how the node is doing, if systemd has started it with `Type=notify` (sd_notify).
 
 The unit counts as started when the node is ready, so a restart returns when the node serves again. While a node starts
-or stops, it asks for more time again and again: recovering logs may take long, and a node that still works must not be
-killed for that. If the event loop hangs, the requests stop, and the unit's time limits count.
+or stops, it asks for more time repeatedly. Recovering logs may take a long time, and a node that is still working must
+not be killed. If the event loop hangs, the requests stop, and the unit's timeouts apply.
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ _VARIABLE: Final = "NOTIFY_SOCKET"
 _INTERVAL: Final = 0.25
 _REPEAT: Final = 5.0
 _MORE_TIME: Final = "EXTEND_TIMEOUT_USEC=30000000"
-"""Counts from when systemd gets it."""
+"""The time runs from when systemd gets the message."""
 
 
 async def keep_systemd_informed(
     missing: Callable[[], Sequence[str]], stop: StopRequest, environment: Mapping[str, str] = os.environ
 ) -> None:
-    """Report until cancelled. Returns at once if nobody listens. `missing` says what the node waits for."""
+    """Report until cancelled. Returns at once if systemd is not listening. `missing` says what the node waits for."""
     address = environment.get(_VARIABLE, "")
     if not address:
         return
@@ -55,7 +55,7 @@ async def _report(channel: socket.socket, missing: Callable[[], Sequence[str]], 
         else:
             lines = ["STATUS=ready", "READY=1"]
         if (text := "\n".join(lines)) != told or trio.current_time() >= repeat_at:
-            with suppress(BlockingIOError):  # systemd is busy: say it again
+            with suppress(BlockingIOError):  # systemd is busy: send it again
                 channel.send(text.encode())
                 told, was_ready = text, was_ready or not lacks
                 repeat_at = trio.current_time() + _REPEAT if _MORE_TIME in lines else inf

@@ -1,7 +1,7 @@
 """Applies quotas to requests (KIP-219). The answer leaves at once, and says how long the client must pause.
 
 The client's connection is not read for that time, so it pauses whether it heeds the answer or not. In Apache Kafka, the
-answer to a consumer that must pause has no records. Here it has those that were read for it.
+answer to a consumer that must pause has no records. Here it has the records that were already read.
 """
 
 from __future__ import annotations
@@ -65,20 +65,20 @@ def throttled(request: Charged, message: ResponseMessage | None, parts: list[Par
 
 
 def ask_to_pause(message: Any, milliseconds: int) -> None:
-    """The response says for how long the client must pause, if it has a place for that."""
+    """Set the throttle time in the response, if it has a field for that."""
     if hasattr(message, "throttle_time_ms"):
         message.throttle_time_ms = milliseconds
 
 
 def count_work(request: Charged, started: float) -> None:
-    """The node was busy with the request since `started`."""
+    """Charge the client for the time that the node has spent on the request since `started`."""
     quotas, now = request.connection.quotas, trio.current_time()
     if quotas is not None and not _is_from_node(request):
         quotas.worked(request.principal.name, request.header.client_id or "", now - started, now)
 
 
 def _is_from_node(request: Charged) -> bool:
-    """Whether it is work of the cluster itself, which has no quotas."""
+    """Whether the request is the cluster's own work, which has no quotas."""
     body, key = request.body, request.header.api_key
     if key == ApiKey.FETCH:
         return bool(max(body.replica_id, body.replica_state.replica_id) >= 0)

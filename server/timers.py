@@ -1,9 +1,9 @@
 """Calls functions at given times: one heap and one task for all timers. Setting and cancelling cost no task switch.
 
-A process may stand still: it was stopped by a signal, its virtual machine got no time, or its event loop was far too
-busy. The timers' task wakes at least every `WATCH_SECONDS`. If it is late, it knows that the process stood still,
-before it makes the calls that have become due. Code that removes silent clients checks `woke_at` first, because nothing
-was heard before that time.
+A process may stall because a signal stopped it, its virtual machine got no CPU time, or its event loop was far too
+busy. The timers' task wakes at least every `WATCH_SECONDS`. If it wakes late, it records the stall before it makes the
+calls that are due. Code that removes silent clients checks `woke_at` first, because the process could not hear from
+them during the stall.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import trio
 
 WATCH_SECONDS: Final = 2.0
 STOOD_STILL: Final = 1.0
-"""A delay of more seconds means that the process stood still."""
+"""A longer delay than this, in seconds, means that the process stalled."""
 
 _COMPACT_ABOVE: Final = 256
 
@@ -68,7 +68,7 @@ class Timers:
         self._number = 0
         self._sleep: trio.CancelScope | None = None
         self._latest = float("inf")
-        """The latest time at which `run` wakes, unless this process stands still."""
+        """The latest time at which `run` wakes, unless this process stalls."""
         self._woke_at = float("-inf")
 
     def __len__(self) -> int:
@@ -77,9 +77,9 @@ class Timers:
 
     @property
     def woke_at(self) -> float:
-        """The time at which this process last went on after it had stood still. Minus infinity if it never did.
+        """The time at which this process last resumed after a stall. Minus infinity if it has never stalled.
 
-        It is also right for tasks that run before the timers' own task.
+        The value is correct even in tasks that run before the timers' own task.
         """
         now = trio.current_time()
         if now - self._latest > STOOD_STILL and self._woke_at < self._latest:
@@ -96,7 +96,7 @@ class Timers:
         return timer
 
     async def run(self) -> None:
-        """Make the calls that are due, for ever."""
+        """Make the calls that are due, forever."""
         while True:
             _ = self.woke_at
             now = trio.current_time()
@@ -120,7 +120,7 @@ class Timers:
         return self._heap[0].deadline if self._heap else float("inf")
 
     def _forget_one(self) -> None:
-        """Cancelled timers stay in the heap until they are most of it. Waiting fetches cancel almost all of their
+        """Cancelled timers stay in the heap until they make up most of it. Waiting fetches cancel almost all of their
         timers.
         """
         self._cancelled += 1

@@ -1,7 +1,8 @@
 """TLS of a node: the `ssl.` settings become contexts for its listeners, and for its connections to other nodes.
 
-The files are looked at again with new connections. So a renewed certificate counts from the next connection on, for
-both, and open connections stay. If new files cannot be used, the certificate before stays, and the log says why.
+New connections check the files for changes. A renewed certificate therefore applies from the next connection in either
+direction, and open connections stay. If the new files cannot be used, the previous certificate stays in use, and the
+log says why.
 """
 
 from __future__ import annotations
@@ -34,12 +35,12 @@ _CLIENT_CERTIFICATES: Final = {
     "required": ssl.CERT_REQUIRED,
 }
 _LOOK_SECONDS: Final = 1.0
-"""Files are looked at at most this often."""
+"""The minimum time between two checks of the files."""
 _HANDSHAKE_SECONDS: Final = 60.0
 
 
 class _Files:
-    """The TLS settings of one listener's name."""
+    """The TLS settings for one listener name."""
 
     def __init__(self, settings: Settings, listener: str) -> None:
         self._settings = settings
@@ -47,7 +48,7 @@ class _Files:
         self.paths: Final[list[str]] = []
         """The files that were read."""
         self.end = inf
-        """When the node's certificate ends, in seconds since 1970, once its keys are loaded."""
+        """When the node's certificate expires, in seconds since 1970, once its keys are loaded."""
 
     def text(self, name: str) -> str | None:
         value = self._settings.of_listener(self._listener, name)
@@ -60,7 +61,7 @@ class _Files:
 
     def pem(self, store: str, inline: str) -> str | None:
         """The PEM text of a store: from its file, or from the setting `inline`. None if there is neither."""
-        self.text(f"ssl.{store}.type")  # what the file is shows in the file
+        self.text(f"ssl.{store}.type")  # the type is detected from the file
         location = self.text(f"ssl.{store}.location")
         if location is None:
             return self.text(inline)
@@ -97,7 +98,7 @@ class _Files:
         return True
 
     def load_authorities(self, context: ssl.SSLContext) -> None:
-        """Those of the truststore, or else those of the system."""
+        """Load the certificate authorities from the truststore, or else from the system."""
         authorities = self.pem("truststore", "ssl.truststore.certificates")
         if authorities is None:
             context.load_default_certs()
@@ -117,7 +118,7 @@ class _Files:
 
 
 class _Context:
-    """A context that is made anew when its files change."""
+    """A context that is rebuilt when its files change."""
 
     def __init__(self, load: Callable[[], tuple[ssl.SSLContext, _Files]], listener: str) -> None:
         """SettingsError if the settings or the files cannot be used."""
@@ -166,7 +167,7 @@ class TlsListener:
 
     @property
     def certificate_end(self) -> float:
-        """Seconds since 1970."""
+        """When the certificate expires, in seconds since 1970."""
         return self._context.certificate_end
 
     def _load(self) -> tuple[ssl.SSLContext, _Files]:
@@ -182,7 +183,8 @@ class TlsListener:
     async def accept(self, below: Transport) -> tuple[Transport, Principal] | None:
         """Do the handshake. Returns the encrypted connection and the user of the client's certificate.
 
-        None if the client is refused: its connection is closed, and the log has the reason, unless it left by itself.
+        None if the client is refused: its connection is closed, and the log has the reason, unless the client
+        disconnected first.
         """
         transport, reason = TlsTransport(below, self._context.current(), None, server_side=True), ""
         accepted = False
@@ -194,7 +196,7 @@ class TlsListener:
             if principal is not None:
                 return transport, principal
             name = distinguished_name(transport.subject or ())
-            reason = f"no rule of ssl.principal.mapping.rules is for its certificate: {name}"
+            reason = f"no rule of ssl.principal.mapping.rules matches its certificate: {name}"
         except trio.TooSlowError:
             reason = f"no TLS handshake within {_HANDSHAKE_SECONDS:.0f} s"
         except SaidNothing:
@@ -215,7 +217,7 @@ class TlsListener:
 
 
 def _why_no_keys(error: OSError, text: str) -> str:
-    """OpenSSL says little more than that it failed."""
+    """Explain why the keys did not load. OpenSSL says little more than that it failed."""
     if "-----BEGIN CERTIFICATE-----" not in text:
         return "has no certificate"
     if "PRIVATE KEY-----" not in text:

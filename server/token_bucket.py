@@ -1,4 +1,4 @@
-"""How much a client may use: so much a second on average, and a burst after a pause. A core."""
+"""Limits a client to an average rate per second, with a burst after a pause. A core."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ from typing import Final
 
 
 class TokenBucket:
-    """`limit` tokens come in a second, until there are as many as come in `burst` seconds.
+    """The bucket gains `limit` tokens per second, and holds at most `burst` seconds' worth.
 
-    More may be used than there is. Then the client must pause until the bucket is no longer overdrawn. This keeps the
-    average, however much is used at once.
+    A client may take more tokens than the bucket has. It must then pause until the bucket is no longer overdrawn. This
+    keeps the average, however much is used at once.
     """
 
     __slots__ = ("_burst", "_filled_at", "_tokens", "limit")
@@ -22,12 +22,12 @@ class TokenBucket:
         self._filled_at = 0.0
 
     def take(self, amount: float, now: float) -> None:
-        """So much was used. A negative amount gives back what was taken."""
+        """Take this many tokens. A negative amount gives tokens back."""
         self._fill(now)
         self._tokens -= amount
 
     def pause(self, now: float) -> float:
-        """Seconds until the bucket is no longer overdrawn. A pause too short for the clock counts as none."""
+        """Seconds until the bucket is no longer overdrawn. A pause too short for the clock counts as zero."""
         self._fill(now)
         pause = -self._tokens / self.limit
         return pause if now + pause > now else 0.0

@@ -1,8 +1,8 @@
 """The keys with which tokens for OAUTHBEARER are signed (JWKS, RFC 7517), from a file or an address.
 
 They are read when the first token comes, again after `sasl.oauthbearer.jwks.endpoint.refresh.ms`, and when a token
-names a key that is not known yet. So a new key of the issuer works at once. Strangers cannot make a node ask often:
-there is a pause after each attempt.
+names a key that is not known yet. A new key from the issuer therefore works at once. A pause follows each attempt, so
+that strangers cannot make a node fetch the keys often.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _ALGORITHMS: Final = {
     "EC": ("ES256", "ES384", "ES512"),
     "OKP": ("EdDSA",),
 }
-"""By the type of the key. Keys that both sides know (`oct`) are none that an issuer publishes."""
+"""The algorithms for each key type. Symmetric keys (`oct`) are left out, because an issuer does not publish them."""
 
 
 class TokenKeys:
@@ -92,7 +92,7 @@ class TokenKeys:
         return claims
 
     async def refresh(self) -> None:
-        """Read the keys, unless somebody has just done so. If this fails, the old ones go on counting."""
+        """Read the keys, unless they were just read. If this fails, the old keys stay in use."""
         async with self._trying:
             if trio.current_time() < self._next_try:
                 return

@@ -26,11 +26,11 @@ def explain(configs: ConfigsImage, resource: ResourceKey, name: str, text: str) 
     """The reason why the value cannot be used, and the value in effect."""
     good = configs.of(*resource).get(name)
     instead = "the value of brokers or the default" if good is None else f"{name}={good}"
-    return f"{reason_unusable(resource[0], name, text)}. In effect is {instead}; set {name} anew"
+    return f"{reason_unusable(resource[0], name, text)}. The node uses {instead}; set {name} again"
 
 
 def log_unusable_settings(image: MetadataImage, delta: MetadataDelta) -> None:
-    """Log those that this delta adds."""
+    """Log the unusable settings that this delta adds."""
     for resource, changes in delta.configs.unusable.items():
         for name, text in changes.items():
             if text is not None:

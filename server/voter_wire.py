@@ -29,7 +29,7 @@ class _Listener(Protocol):
 
 
 def voter_request_to_wire(request: raft.VoterRequest | raft.VersionsRequest) -> RequestMessage:
-    """The request for the wire."""
+    """The request in wire format."""
     match request:
         case raft.VersionsRequest():
             return ApiVersionsRequest(
@@ -114,7 +114,7 @@ def voter_response_to_wire(response: raft.VoterChangeResponse, request: RequestM
 
 
 def voter_response_from_wire(message: ResponseMessage) -> raft.Response | None:
-    """The answer of a peer, or None if it is to another request. RemoteProtocolError if it makes no sense."""
+    """The answer of a peer, or None if it answers another kind of request. RemoteProtocolError if it makes no sense."""
     match message:
         case ApiVersionsResponse():
             if message.error_code:

@@ -1,4 +1,4 @@
-"""The command: look, plan, show, ask, move."""
+"""The command: examine the cluster, make a plan, show it, ask, and move partitions."""
 
 from __future__ import annotations
 
@@ -27,19 +27,21 @@ Yes = Annotated[bool, typer.Option("--yes", "-y", help="Move without asking.")]
 Throttle = Annotated[
     str | None,
     typer.Option(
-        "--throttle", metavar="RATE", help="Bytes a second that moves may take of each broker, as 10MB. Implies --wait."
+        "--throttle",
+        metavar="RATE",
+        help="Limit moves to this many bytes per second on each broker, such as 10MB. Implies --wait.",
     ),
 ]
-Wait = Annotated[bool, typer.Option("--wait", help="Return when all has moved.")]
+Wait = Annotated[bool, typer.Option("--wait", help="Wait until all moves are done.")]
 Watch = Annotated[
-    float, typer.Option("--watch", metavar="SECONDS", min=0, help="How long to measure traffic. 0: leave it out.")
+    float, typer.Option("--watch", metavar="SECONDS", min=0, help="How long to measure traffic. 0: ignore traffic.")
 ]
 
 
 @app.command("balance")
 def even_out(
     topic: Annotated[
-        list[str] | None, typer.Option("--topic", help="Move only this one's partitions. Can be repeated.")
+        list[str] | None, typer.Option("--topic", help="Move only this topic's partitions. Can be repeated.")
     ] = None,
     yes: Yes = False,
     throttle: Throttle = None,
@@ -47,7 +49,7 @@ def even_out(
     watch: Watch = LOOK_SECONDS,
     save: Annotated[
         Path | None,
-        typer.Option("--save", metavar="FILE", help="Write the plan in Kafka's JSON.", show_default=False),
+        typer.Option("--save", metavar="FILE", help="Write the plan in Kafka's JSON format.", show_default=False),
     ] = None,
     as_json: AsJson = False,
     *,
@@ -55,7 +57,7 @@ def even_out(
 ) -> None:
     """Even out leaders, replicas, data and traffic over brokers and racks, and copy as little as possible.
 
-    Shows the plan, and moves nothing before you agree; with --json, only with --yes.
+    Shows the plan and asks before it moves anything. With --json, it moves partitions only if you add --yes.
     """
     rate = None if throttle is None else parse_bytes(throttle, "--throttle")
     load = with_admin(access, lambda admin: look_at_idle(admin, watch))
@@ -66,7 +68,7 @@ def even_out(
 
 
 def plan_for(load: ClusterLoad, topics: Collection[str] = ()) -> list[Move[Place]]:
-    """The moves that even out the cluster, of these topics or of all. CommandError for a topic that there is not."""
+    """The moves that even out the cluster, for these topics or for all. Raises CommandError for an unknown topic."""
     unknown = set(topics).difference(partition.key[0] for partition in load.partitions)
     if unknown:
         raise CommandError(f"there is no topic {min(unknown)}; `barnabas topic list` shows them")

@@ -1,9 +1,9 @@
 """Reads what each broker holds, as the planner needs it.
 
-Sizes are those that brokers report for their logs (DescribeLogDirs). Traffic is the growth of the leaders' logs between
-two looks. That works with every cluster, also one of Apache Kafka, and counts exactly the bytes that replicas copy and
-disks write. The price is the time between the looks, and that a burst or a pause in it misleads: a longer look helps.
-Metrics would know more, but not every cluster has them where a client can ask.
+Sizes come from DescribeLogDirs. Traffic is the growth of the leaders' logs between two samples. That works with every
+cluster, including Apache Kafka, and counts exactly the bytes that replicas copy and disks write. The drawback is the
+wait between the samples. A burst or a pause during that wait distorts the result, so a longer wait helps. Metrics would
+give more detail, but not every cluster exposes them to clients.
 """
 
 from __future__ import annotations
@@ -24,33 +24,33 @@ from barnabas.protocol.dataclass import dataclass
 
 @dataclass(frozen=True, slots=True)
 class ClusterLoad:
-    """A look at a cluster. A partition that is moving has the replicas that it will have."""
+    """A snapshot of a cluster. A moving partition is listed with its target replicas."""
 
     brokers: Mapping[int, BrokerLoad]
     partitions: Sequence[PartitionLoad[Place]]
     moving: Mapping[Place, OngoingReassignment]
     without_leader: frozenset[Place]
-    """Nothing can be copied from these."""
+    """Partitions that cannot be copied, because they have no leader."""
     down: frozenset[int]
     silent: Mapping[int, ClientError]
-    """Brokers that did not tell what they hold, and why."""
+    """Brokers that did not report their logs, with the reason."""
     knows_traffic: bool = True
 
     def with_broker(self, broker: int, *, takes: bool, leaves: bool) -> ClusterLoad:
-        """The same, but one broker is used differently."""
+        """A copy in which one broker's entry is replaced."""
         changed = replace(self.brokers[broker], takes=takes, leaves=leaves)
         return replace(self, brokers={**self.brokers, broker: changed})
 
 
 async def look(admin: Admin, seconds: float) -> ClusterLoad:
-    """Look at the cluster; with `seconds` twice, so long apart, to see its traffic."""
+    """Sample the cluster. With `seconds`, take two samples that far apart to measure traffic."""
     brokers = (await admin.describe_cluster()).brokers
     up = [broker.node.id for broker in brokers if not broker.fenced]
     before, then = await admin.describe_log_dirs(up), trio.current_time()
     if seconds:
         await trio.sleep(seconds)
-    # While a partition moves, its topic lists old and new replicas. So ask before and after, lest a move that begins or
-    # ends meanwhile look like a higher replication factor.
+    # While a partition moves, its topic lists old and new replicas. Ask before and after, so that a move that begins or
+    # ends in between does not look like a higher replication factor.
     moving = await admin.list_partition_reassignments()
     topics = await admin.list_topics()
     moving |= await admin.list_partition_reassignments()
@@ -78,7 +78,7 @@ async def look(admin: Admin, seconds: float) -> ClusterLoad:
 
 
 def _broker(broker: BrokerDescription, disks: BrokerDisks | ClientError | None) -> BrokerLoad:
-    """One that is down or silent keeps its replicas; one whose directories are all cordoned is to be emptied."""
+    """A broker that is down or silent keeps its replicas. A broker whose directories are all cordoned is drained."""
     if not isinstance(disks, BrokerDisks):
         return BrokerLoad(broker.node.id, broker.node.rack, takes=False)
     working = [directory for directory in disks.log_directories if directory.error is None]

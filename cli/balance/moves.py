@@ -1,4 +1,4 @@
-"""Shows a plan, asks whether it is to be carried out, and does it."""
+"""Shows a plan, asks for confirmation, and carries it out."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ Outcomes = Mapping[Place, BrokerError | None]
 
 
 async def look_at_idle(admin: Admin, seconds: float) -> ClusterLoad:
-    """As `look`. CommandError if partitions are moving already: a plan would be made for a cluster that changes."""
+    """Like `look`, but raises CommandError if partitions are already moving, because the plan would be out of date."""
     if moving := await admin.list_partition_reassignments():
         raise CommandError(
             f"partitions are moving already ({len(moving)}): wait for them (`barnabas reassign list`), or stop "
@@ -45,7 +45,7 @@ def offer(
     wait: bool,
     as_json: bool,
 ) -> None:
-    """Show the plan, and carry it out if that is agreed. Exits with 1 if a partition is refused."""
+    """Show the plan, and carry it out if the user agrees. Exits with 1 if a partition is refused."""
     _warn(load)
     if not as_json:
         show_plan(load, plan)
@@ -64,13 +64,13 @@ def offer(
 
 
 def with_errors(partitions: Iterable[Mapping[str, Any]], outcomes: Outcomes) -> list[dict[str, Any]]:
-    """The facts of each partition, and why it does not move if it was refused."""
+    """The details of each partition, with the error if its move was refused."""
     errors = {place: error_json(error) for place, error in outcomes.items() if error is not None}
     return [{**each, "error": errors.get((each["topic"], each["partition"]))} for each in partitions]
 
 
 def started_text(outcomes: Outcomes, *, wait: bool) -> str:
-    """How the moves have begun or ended."""
+    """A line that says how many moves have started or finished."""
     good = sum(error is None for error in outcomes.values())
     number = f"{good} of {len(outcomes)}" if good < len(outcomes) else f"all {good}"
     return (
@@ -79,7 +79,7 @@ def started_text(outcomes: Outcomes, *, wait: bool) -> str:
 
 
 def _warn(load: ClusterLoad) -> None:
-    """Say what the plan leaves alone, and why."""
+    """Warn about the brokers and partitions that the plan leaves alone, and give the reasons."""
     for broker, error in load.silent.items():
         say(
             f"barnabas: warning: broker {broker} keeps its replicas, because it does not tell their size: {error}",
@@ -87,7 +87,7 @@ def _warn(load: ClusterLoad) -> None:
         )
     if load.without_leader:
         places = [name_of(place) for place in sorted(load.without_leader)]
-        say(f"barnabas: warning: without a leader these cannot move: {listed(places)}", err=True)
+        say(f"barnabas: warning: these partitions have no leader and cannot move: {listed(places)}", err=True)
     kept = stranded(load.brokers.values(), load.partitions)
     for reason in sorted(set(kept.values())):
         places = [name_of(place) for place, why in sorted(kept.items()) if why == reason]
@@ -95,7 +95,7 @@ def _warn(load: ClusterLoad) -> None:
 
 
 def listed(names: Sequence[str], most: int = 5) -> str:
-    """The first of these, and how many more there are."""
+    """The first few names, and how many more there are."""
     more = len(names) - most
     return ", ".join(names[:most]) + (f" and {more} more" if more > 0 else "")
 
@@ -113,14 +113,14 @@ def _ask(question: str, *, yes: bool) -> bool:
 
 
 def at_terminal() -> bool:
-    """Whether somebody can answer a question."""
+    """Whether a user is there to answer a question."""
     return sys.stdin.isatty()
 
 
 async def carry_out(
     admin: Admin, load: ClusterLoad, plan: Sequence[Move[Place]], *, rate: int | None, wait: bool
 ) -> dict[Place, BrokerError | None]:
-    """Begin the moves; with `wait` return when they are done, and remove the limit of `rate` then."""
+    """Start the moves. With `wait`, return when they are done, and then remove the `rate` throttle."""
     target = {move.key: move.after for move in plan}
     current = {move.key: move.before for move in plan}
     copied = {move.key for move in plan if set(move.before) != set(move.after)}
@@ -134,7 +134,7 @@ async def carry_out(
 
 
 async def elect_preferred(admin: Admin, places: set[Place]) -> None:
-    """Let the new preferred leaders lead at once: controllers do that by themselves, but only every few minutes."""
+    """Elect the new preferred leaders now. The controller does this too, but only every few minutes."""
     if not places:
         return
     for place, error in (await admin.elect_leaders(sorted(places))).items():

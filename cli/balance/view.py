@@ -1,4 +1,4 @@
-"""Shows a plan before it is carried out: what each broker has now and will have, and which partitions move."""
+"""Shows a plan before it is carried out: each broker's load before and after, and the partitions that move."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _ROWS: Final = 20
 
 @dataclass(slots=True)
 class Share:
-    """A broker's load: partitions that it prefers to lead, replicas, their bytes, and the bytes written a second."""
+    """A broker's load: its preferred leaderships, its replicas, their size, and the bytes written per second."""
 
     leaders: int = 0
     replicas: int = 0
@@ -42,7 +42,7 @@ def shares(load: ClusterLoad, plan: Iterable[Move[Place]] = ()) -> dict[int, Sha
 
 
 def show_plan(load: ClusterLoad, plan: Sequence[Move[Place]]) -> None:
-    """Two tables: brokers, and the partitions that move; of many, those with the most bytes."""
+    """Print two tables: the brokers, and the partitions that move. If many move, only the largest are shown."""
     now, then = shares(load), shares(load, plan)
     show_table(
         ("broker", "rack", "state", "leaders", "replicas", "data", "traffic"),
@@ -70,11 +70,11 @@ def show_plan(load: ClusterLoad, plan: Sequence[Move[Place]]) -> None:
         ((name_of(move.key), _ids(move.before), _ids(move.after), bytes_text(move.bytes)) for move in shown),
     )
     if len(plan) > len(shown):
-        say(f"and {len(plan) - len(shown)} more; --json and --save have all")
+        say(f"and {len(plan) - len(shown)} more; --json and --save list them all")
 
 
 def plan_facts(load: ClusterLoad, plan: Sequence[Move[Place]]) -> dict[str, Any]:
-    """The same for programs."""
+    """The plan, for JSON output."""
     now, then = shares(load), shares(load, plan)
     return {
         "brokers": [
@@ -107,7 +107,7 @@ def move_facts(plan: Sequence[Move[Place]]) -> dict[str, Any]:
 
 
 def summary(plan: Sequence[Move[Place]]) -> str:
-    """The effect of a plan, as a sentence without its end."""
+    """The effect of a plan, as a sentence without its final punctuation."""
     moving = [move for move in plan if set(move.before) != set(move.after)]
     leaders = len(plan) - len(moving)
     parts = []
@@ -126,7 +126,7 @@ def counted(partitions: int) -> str:
 
 
 def name_of(place: Place) -> str:
-    """As Kafka's tools write a partition."""
+    """A partition's name, as Kafka's tools write it."""
     return f"{place[0]}-{place[1]}"
 
 

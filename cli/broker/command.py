@@ -32,7 +32,11 @@ def drain_broker(
     throttle: Throttle = None,
     wait: Annotated[bool, typer.Option("--wait", help="Return when the broker can be stopped.")] = False,
     undone: Annotated[
-        bool, typer.Option("--undo", help="Let the broker have replicas again, and keep those that have not left yet.")
+        bool,
+        typer.Option(
+            "--undo",
+            help="Cancel the drain: the broker accepts replicas again, and keeps those that have not left yet.",
+        ),
     ] = False,
     as_json: AsJson = False,
     *,
@@ -40,8 +44,8 @@ def drain_broker(
 ) -> None:
     """Empty a broker before you remove it.
 
-    All it has moves to the others, and it gets no new partitions. It may be down already. After an interruption,
-    call the command again: it goes on.
+    All its replicas move to other brokers, and it gets no new partitions. The broker may already be down. If the
+    command is interrupted, run it again to continue.
     """
     if undone:
         _undo(access, broker, as_json=as_json)
@@ -113,7 +117,8 @@ def add_broker(
 ) -> None:
     """Give a new broker its fair share.
 
-    Also one that was drained. Shows what moves, and moves nothing before you agree; with --json, only with --yes.
+    This also works for a broker that was drained. Shows the plan and asks before it moves anything. With --json, it
+    moves partitions only if you add --yes.
     """
     rate = None if throttle is None else parse_bytes(throttle, "--throttle")
 
@@ -127,6 +132,6 @@ def add_broker(
     plan = [
         move
         for move in plan_for(load)
-        if broker in (*move.before, *move.after) or set(move.before) == set(move.after)  # the latter copy nothing
+        if broker in (*move.before, *move.after) or set(move.before) == set(move.after)  # a reorder copies nothing
     ]
     offer(access, load, plan, yes=yes, rate=rate, wait=wait, as_json=as_json)

@@ -1,4 +1,4 @@
-"""Keeps new replicas away from a broker (`cordoned.log.dirs`, KIP-1066), and lets them come again."""
+"""Keeps new replicas away from a broker (`cordoned.log.dirs`, KIP-1066), or allows them again."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from barnabas.client.errors import BrokerError
 _SETTING: Final = "cordoned.log.dirs"
 _EVERY_DIRECTORY: Final = "*"
 _OF_THIS_BROKER: Final = "broker"
-"""Where a value comes from that `cordon` has set. A value from the broker's file can only be covered."""
+"""The source of a value that `cordon` has set. A value from the broker's file can be overridden, but not deleted."""
 
 
 async def cordon(admin: Admin, broker: int) -> None:
@@ -19,7 +19,7 @@ async def cordon(admin: Admin, broker: int) -> None:
 
 
 async def uncordon(admin: Admin, broker: int) -> bool:
-    """The broker gets new replicas again. False if nothing kept them away."""
+    """Let the broker get new replicas again. Returns False if it was not cordoned."""
     described = (await admin.describe_configs(BROKER, [str(broker)]))[str(broker)]
     if isinstance(described, BrokerError):
         raise described

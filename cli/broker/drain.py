@@ -1,6 +1,6 @@
-"""Empties a broker: it gets nothing new, and what it has moves to the others.
+"""Empties a broker: it gets no new replicas, and its replicas move to other brokers.
 
-Each step begins with a look at the cluster. So a drain that was interrupted goes on where it was.
+Each step starts by reading the cluster's state, so an interrupted drain continues where it stopped.
 """
 
 from __future__ import annotations
@@ -25,47 +25,47 @@ from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
 
 _HEARTBEAT_SECONDS: Final = 3.0
-"""After this time the controllers know that a broker was cordoned: it tells them every two seconds."""
+"""After this time the controllers know that a broker is cordoned. Brokers report it every two seconds."""
 _ANY: Final = 1e9
 _ONLY_LEADERS: Final = Tolerance(replicas=_ANY, bytes=_ANY, rate=_ANY)
-"""Replicas that need not move stay."""
+"""Balance only the leaders, so that no replica moves unless it must."""
 
 
 @dataclass(slots=True)
 class Drained:
-    """How far a broker is emptied."""
+    """The progress of a drain."""
 
     moves: list[Move[Place]] = field(default_factory=list)
     outcomes: dict[Place, BrokerError | None] = field(default_factory=dict)
     left: list[Place] = field(default_factory=list)
-    """The partitions that have a replica on the broker still."""
+    """The partitions that still have a replica on the broker."""
     stuck: list[Place] = field(default_factory=list)
-    """Those of them that cannot be copied, because they have no leader."""
+    """The partitions in `left` that cannot be copied, because they have no leader."""
     is_down: bool = False
     is_controller: bool = False
     """Whether the same process is a controller, too."""
 
 
 def check_known(load: ClusterLoad, broker: int) -> None:
-    """CommandError if there is no such broker."""
+    """Raise CommandError if the broker does not exist."""
     if broker not in load.brokers:
         known = ", ".join(map(str, sorted(load.brokers)))
         raise CommandError(f"there is no broker {broker}; the brokers are {known}. Nothing was changed.")
 
 
 def check_up(load: ClusterLoad, broker: int) -> None:
-    """CommandError if there is no such broker, or if it does not run."""
+    """Raise CommandError if the broker does not exist or is not running."""
     check_known(load, broker)
     if broker in load.down:
         raise CommandError(f"broker {broker} is down; start it, then try again. Nothing was changed.")
 
 
 async def drain(admin: Admin, broker: int, *, rate: int | None, wait: bool) -> Drained:
-    """Begin to empty the broker; with `wait`, return when it has nothing more that can move."""
+    """Start to drain the broker. With `wait`, return when it has nothing left that can move."""
     load = _emptying(await look(admin, 0), broker)
     _check_others(load, broker)
     if broker in load.down:
-        say(f"broker {broker} is down: its replicas are made anew from the others", err=True)
+        say(f"broker {broker} is down: its replicas are rebuilt from the others", err=True)
     else:
         await cordon(admin, broker)
     known = trio.current_time() + (0 if broker in load.down else _HEARTBEAT_SECONDS)
@@ -105,7 +105,7 @@ async def _is_controller(admin: Admin, node: int) -> bool:
 
 
 async def undo(admin: Admin, broker: int) -> list[Place]:
-    """Let the broker have replicas again. What is moving away stays; returns these partitions."""
+    """Let the broker have replicas again. Cancels the moves away from it, and returns those partitions."""
     load = await look(admin, 0)
     check_up(load, broker)
     await uncordon(admin, broker)
@@ -118,7 +118,7 @@ async def undo(admin: Admin, broker: int) -> list[Place]:
 
 
 def held(load: ClusterLoad, broker: int) -> list[Place]:
-    """The partitions that have a replica on the broker, also if it is about to leave."""
+    """The partitions that have a replica on the broker, even one that is about to leave."""
     return [
         each.key
         for each in load.partitions
@@ -138,7 +138,7 @@ def _moves_away(load: ClusterLoad, broker: int) -> list[Move[Place]]:
 
 
 def _check_others(load: ClusterLoad, broker: int) -> None:
-    """CommandError if the other brokers are too few for what this one has."""
+    """Raise CommandError if there are too few other brokers to take this broker's replicas."""
     takers = [each.id for each in load.brokers.values() if each.takes]
     if not takers:
         raise CommandError(

@@ -1,6 +1,6 @@
-"""`barnabas broker --config FILE` runs a broker; with `drain` or `add` behind it, the command is about a running one.
+"""`barnabas broker --config FILE` runs a broker. The subcommands `drain` and `add` act on a running broker.
 
-Imported at each start of a broker, so it leaves the modules of the other commands alone until somebody asks for them.
+Every broker imports this module at startup, so the subcommands' modules are imported only on demand.
 """
 
 from __future__ import annotations
@@ -25,26 +25,26 @@ Overrides = Annotated[
 
 
 class BrokerGroup(Group):
-    """A command of its own, and others behind it, which do not need its options.
+    """A command that also has subcommands, which do not need its options.
 
-    The types are Any because typer has click inside in its newer versions, and beside it in its older ones.
+    The types are Any because newer versions of typer bundle click, and older ones import it.
     """
 
     verbs_as_options = False
 
     def list_commands(self, ctx: Any) -> list[str]:
-        """As click's."""
+        """Overrides click's method."""
         return list(COMMANDS)
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
-        """As click's."""
+        """Overrides click's method."""
         if not self.commands:
             group: Any = get_command(importlib.import_module(_MODULE).app)
             self.commands.update(group.commands)
         return super().get_command(ctx, cmd_name)
 
     def parse_args(self, ctx: Any, args: Sequence[str]) -> list[str]:
-        """As click's. --config is required only to start a broker."""
+        """Overrides click's method. --config is required only to start a broker."""
         is_start = all(word.startswith("-") for word in command_first(args, ())[:1])
         for parameter in self.params:
             if parameter.name == "config":
@@ -65,7 +65,7 @@ app = typer.Typer(
 def broker(context: typer.Context, config: Config, override: Overrides = None) -> None:
     """Run a broker in the foreground, until SIGTERM or Ctrl-C.
 
-    It hands over its leaderships before it ends.
+    It hands over its leaderships before it exits.
     """
     if context.invoked_subcommand is not None:
         return

@@ -1,5 +1,5 @@
-"""`barnabas completion`: scripts for shells, and what they complete with.
+"""`barnabas completion`: the shell scripts, and the code that finds completions.
 
-`scripts` has the shells' side, `words` finds out what may stand at the end of a command line (pure), `command` has the
-options and asks the cluster for names. Imported by `cli.main` alone, and there only when it is asked for.
+`scripts` has the shell side. `words` finds the candidates for the last word of a command line (pure). `command` has the
+options and asks the cluster for names. Only `cli.main` imports this package, and only on demand.
 """

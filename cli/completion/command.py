@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 app = noun("Completion of commands, options and names in a shell.")
 
 _PATIENCE: Final = 1.5
-"""Seconds for the cluster: who waits for a completion longer than that goes on typing."""
+"""Seconds to wait for the cluster. After that, the user has gone back to typing."""
 
 
 @app.command()
@@ -30,7 +30,7 @@ def bash() -> None:
 
 @app.command()
 def zsh() -> None:
-    """Print the script for zsh: put `source <(barnabas completion zsh)` into ~/.zshrc, behind compinit."""
+    """Print the script for zsh: put `source <(barnabas completion zsh)` into ~/.zshrc, after compinit."""
     typer.echo(SCRIPTS["zsh"], nl=False)
 
 
@@ -42,7 +42,7 @@ def fish() -> None:
 
 @app.command(hidden=True)
 def words(line: Annotated[list[str] | None, typer.Argument(metavar="WORD", show_default=False)] = None) -> None:
-    """Print what may stand for the last of these words of a command line, each with what it is."""
+    """Print the candidates for the last word of a command line, each with a description."""
     from typer.main import get_command
 
     from barnabas.cli.main import app as root
@@ -60,7 +60,7 @@ def words(line: Annotated[list[str] | None, typer.Argument(metavar="WORD", show_
 
 
 def _names(found: Candidates, kind: Kind) -> Iterable[str]:
-    """The names there are; none where the cluster does not answer: a completion has nowhere to complain."""
+    """The existing names. Empty if the cluster does not answer, because a completion cannot show an error."""
     if kind is Kind.PROFILE:
         return _quietly(profile_names)
     if kind is Kind.SUBJECT:

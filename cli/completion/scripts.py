@@ -1,6 +1,7 @@
 """The completion script of each shell. All of them ask `barnabas completion words`.
 
-An answer is a line for each word, with a tab and a description behind it; or `:files`, which leaves it to the shell.
+The answer has a line for each word, followed by a tab and a description. The answer `:files` tells the shell to
+complete file names.
 """
 
 from __future__ import annotations
@@ -10,8 +11,8 @@ from typing import Final
 
 FILES: Final = ":files"
 
-# Words are taken from the line as it is: bash would split them at colons and equals signs, which host:port, topic:0 and
-# --acks=all have. It replaces only what is behind the last of these, so that is all it may be given.
+# Take the words from the raw line, because bash splits them at colons and equals signs (host:port, topic:0,
+# --acks=all). Bash replaces only the text after the last of those characters, so it must get only that part.
 _BASH: Final = r"""
 _barnabas() {
     local line=${COMP_LINE:0:COMP_POINT} last kept="" word

@@ -1,7 +1,7 @@
 """Finds the possible words at the end of a command line: nouns, verbs, options, values, and names from the cluster.
 
-A core: the commands are given as typer has them, and what must be asked for is told as a kind of name. The types are
-Any because typer has click inside in its newer versions, and beside it in its older ones.
+This is a pure core. It gets typer's commands as an argument. If names must come from the cluster, it returns only their
+kind. The types are Any because newer versions of typer bundle click, and older ones import it.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from barnabas.protocol.dataclass import dataclass
 
 
 class Kind(Enum):
-    """The kind of word to complete, if the commands alone do not tell."""
+    """The kind of word to complete, if the commands alone do not determine it."""
 
     TOPIC = "topic"
     GROUP = "group"
@@ -39,7 +39,7 @@ _KINDS: Final[Mapping[str, Kind]] = {
     "DIR": Kind.FILE,
     "FILE|DIR...": Kind.FILE,
 }
-"""By how an argument or option calls its value in the help."""
+"""The kind of word for each metavar of an argument or option."""
 
 _CONFIGURED: Final[Mapping[str, Kind]] = {"topic": Kind.TOPIC, "group": Kind.GROUP, "broker": Kind.BROKER}
 """The kind of a NAME, by the argument before it."""
@@ -132,7 +132,7 @@ def _of_kind(parameter: Any, last: str) -> Candidates:
     metavar = parameter.metavar or ""
     if metavar in _KINDS:
         return Candidates(kind=_KINDS[metavar], prefix=last)
-    # `beginning|end|OFFSET`: what is not in capitals stands for itself.
+    # `beginning|end|OFFSET`: words that are not in capitals are literal.
     return Candidates({each: "" for each in metavar.split("|") if each.islower()})
 
 
@@ -141,7 +141,7 @@ def _is_group(command: Any) -> bool:
 
 
 def _subcommand(group: Any, name: str) -> Any:
-    """The command of that name; the group itself where there is none, so that nothing fits behind it."""
+    """The subcommand with this name. If it does not exist, a placeholder after which nothing is completed."""
     own_name = getattr(group, "own_name", None)
     if own_name is not None:
         name = own_name(None, name)
@@ -173,7 +173,7 @@ def _option(command: Any, name: str) -> Any:
 
 @dataclass(frozen=True, slots=True)
 class _Early:
-    """An option that stands before the command it is for."""
+    """An option that comes before the command it belongs to."""
 
     name: str
     metavar: str | None
@@ -191,7 +191,7 @@ _EARLY: Final[Mapping[str, _Early]] = {
 
 
 def _argument(command: Any, number: int) -> Any:
-    """The one that the argument of this number is for; the last one may take many."""
+    """The parameter that takes the argument at this position. The last parameter may take many."""
     arguments = [p for p in command.params if p.param_type_name == "argument"]
     if number < len(arguments):
         return arguments[number]
@@ -199,7 +199,7 @@ def _argument(command: Any, number: int) -> Any:
 
 
 class _Nothing:
-    """Stands for a command that there is not: it has neither options nor arguments."""
+    """A placeholder for a command that does not exist. It has neither options nor arguments."""
 
     params: Sequence[Any] = ()
 

@@ -1,4 +1,4 @@
-"""A cluster that runs on after the command that started it, and where to find its nodes."""
+"""A cluster that keeps running after the command that started it exits, and how to find its nodes."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ _LOOK_SECONDS: Final = 0.02
 
 
 def run_on(command: list[str], log: Path) -> int:
-    """Start `barnabas dev` in a session of its own. Returns when it is ready, or has failed: then with its exit code.
+    """Start `barnabas dev` in its own session. Returns when it is ready, or with its exit code if it fails.
 
-    What it says is in `log`, and the beginning is shown here too.
+    Its output goes to `log`, and the first lines are shown here too.
     """
     with log.open("w", encoding="utf-8") as output:
         process = subprocess.Popen(

@@ -1,4 +1,4 @@
-"""`barnabas dev`, and what other shells do to its nodes: `barnabas dev kill|stop|start|pause|resume NODE`, and more."""
+"""`barnabas dev`, and the commands that act on its nodes from another shell, such as `barnabas dev kill NODE`."""
 
 from __future__ import annotations
 
@@ -41,26 +41,31 @@ def dev(
     controllers: Annotated[int, typer.Option(metavar="NUMBER", help="How many controllers.")] = 3,
     brokers: Annotated[int, typer.Option(metavar="NUMBER", help="How many brokers.")] = 3,
     base_port: Annotated[
-        int, typer.Option(metavar="NUMBER", help="The first broker's port; controllers are 100 above.")
+        int, typer.Option(metavar="NUMBER", help="The first broker's port. Controller ports start 100 higher.")
     ] = 9092,
     override: Annotated[
         list[str] | None, typer.Option(metavar="NAME=VALUE", help="A setting for every node, by Kafka's name.")
     ] = None,
     restart: Annotated[bool, typer.Option("--restart", help="Restart nodes that die.")] = False,
     secure: Annotated[
-        bool, typer.Option("--secure", help="Encrypt all connections, and let clients in with a password only.")
+        bool, typer.Option("--secure", help="Encrypt all connections, and require a password from clients.")
     ] = False,
     host: Annotated[
         str | None,
-        typer.Option(metavar="NAME", help="Let containers and other machines in. They reach this one under this name."),
+        typer.Option(
+            metavar="NAME",
+            help="Accept connections from containers and other machines, which reach this machine by this name.",
+        ),
     ] = None,
     schema_registry: Annotated[
         bool, typer.Option("--schema-registry", help="Run a schema registry beside the cluster.")
     ] = False,
     fresh: Annotated[bool, typer.Option("--fresh", help="Delete the cluster in the directory first.")] = False,
-    detach: Annotated[bool, typer.Option("--detach", help="Return when the cluster is ready. It runs on.")] = False,
+    detach: Annotated[
+        bool, typer.Option("--detach", help="Return when the cluster is ready, and leave it running.")
+    ] = False,
 ) -> None:
-    """Start a cluster and stay in the foreground; Ctrl-C stops everything. Data stay in the directory."""
+    """Start a cluster and stay in the foreground. Ctrl-C stops everything. The data stays in the directory."""
     if context.invoked_subcommand is not None:
         return
     try:
@@ -98,7 +103,7 @@ def _act(action: str, node: str, directory: Path) -> None:
 
 @app.command()
 def status(directory: Directory = DEFAULT_DIRECTORY) -> None:
-    """Show the nodes of a cluster that runs on this machine. Exits with 1 if none does."""
+    """Show the nodes of a cluster that runs on this machine. Exits with 1 if no cluster is running."""
     if not control.somebody_listens(directory):
         say(f"no `barnabas dev` runs on {directory.absolute()}", err=True)
         raise typer.Exit(1)
@@ -136,7 +141,7 @@ def fail(
     silent: Annotated[bool, typer.Option("--silent", help="Never answer.")] = False,
     directory: Directory = DEFAULT_DIRECTORY,
 ) -> None:
-    """Let the next requests of clients fail, to see what your application makes of it."""
+    """Make the next client requests fail, to see how your application reacts."""
     given: dict[str, Any] = {"times": times or None, "topic": topic, "client_id": client_id, "delay": delay}
     given |= {"closes": close, "is_silent": silent}
     given |= {name: text for name, text in (("api", api), ("error", error)) if text not in (None, "all")}
@@ -145,7 +150,7 @@ def fail(
 
 @app.command()
 def heal(directory: Directory = DEFAULT_DIRECTORY) -> None:
-    """Let no request fail any more."""
+    """Stop making requests fail."""
     _order("heal", directory)
 
 
@@ -153,7 +158,7 @@ def heal(directory: Directory = DEFAULT_DIRECTORY) -> None:
 def fence(
     broker: Annotated[int, typer.Argument(help="The broker's id.")], directory: Directory = DEFAULT_DIRECTORY
 ) -> None:
-    """Let the controllers treat a broker as lost, though it runs, until `heal`."""
+    """Make the controllers treat a running broker as lost, until `heal`."""
     _order("fence", directory, broker)
 
 
@@ -161,10 +166,10 @@ def fence(
 def move_leader(
     topic: Annotated[str, typer.Argument(help="The topic.")],
     partition: Annotated[int, typer.Argument(help="The partition.")] = 0,
-    to: Annotated[int | None, typer.Option(metavar="BROKER", help="Which replica leads then.")] = None,
+    to: Annotated[int | None, typer.Option(metavar="BROKER", help="The broker to make the leader.")] = None,
     directory: Directory = DEFAULT_DIRECTORY,
 ) -> None:
-    """Let another broker lead a partition."""
+    """Move a partition's leadership to another broker."""
     from barnabas.cli.dev import leaders
 
     _move(directory, "move-leader", lambda admin: leaders.move_leader(admin, topic, partition, to))
@@ -173,10 +178,10 @@ def move_leader(
 @app.command()
 def move_coordinator(
     group: Annotated[str, typer.Argument(help="The group.")],
-    to: Annotated[int | None, typer.Option(metavar="BROKER", help="Which broker coordinates it then.")] = None,
+    to: Annotated[int | None, typer.Option(metavar="BROKER", help="The broker to make the coordinator.")] = None,
     directory: Directory = DEFAULT_DIRECTORY,
 ) -> None:
-    """Let another broker coordinate a group."""
+    """Move a group to another coordinator."""
     from barnabas.cli.dev import leaders
 
     _move(directory, "move-coordinator", lambda admin: leaders.move_coordinator(admin, group, to))
@@ -189,7 +194,7 @@ def _move(directory: Path, action: str, ask: Callable[[AsyncAdmin], Awaitable[in
         cluster = cluster_of(directory)
         settings: Mapping[str, Any] = {}
         if cluster["secure"]:
-            from barnabas.cli.secure.local import access_in  # with all of cryptography
+            from barnabas.cli.secure.local import access_in  # imports all of cryptography
 
             settings = access_in(directory / SECURITY_FOLDER, cluster["bootstrap"]).barnabas
         with Admin(cluster["bootstrap"], **settings) as admin:

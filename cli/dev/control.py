@@ -1,7 +1,7 @@
-"""Lets other processes control the nodes of a running `barnabas dev`: a line of JSON asks, and a line of JSON answers.
+"""Lets other processes control the nodes of a running `barnabas dev`. Each request and answer is a line of JSON.
 
-The supervisor listens on a Unix socket. Its path is short, whatever the cluster's directory is, because a socket's
-path may have no more than about 100 bytes.
+The supervisor listens on a Unix socket. A socket's path is limited to about 100 bytes, so the path stays short however
+long the cluster's directory name is.
 """
 
 from __future__ import annotations
@@ -16,16 +16,16 @@ from collections.abc import Iterator
 from pathlib import Path
 
 ACTIONS = ("kill", "stop", "start", "pause", "resume")
-"""The actions that a node can be asked for."""
+"""The actions that can be applied to a node."""
 END = "end"
 """Stops all nodes, and `barnabas dev` itself."""
 MAX_LINE = 4096
 READ_SECONDS = 5.0
-"""The line follows the connection at once, unless the machine has much else to do."""
+"""The request normally arrives right after the connection opens, unless the machine is very busy."""
 
 
 class ControlError(Exception):
-    """The supervisor is not there, or refused; the text says why."""
+    """The supervisor is not running, or refused the request. The text says why."""
 
 
 def socket_path(directory: Path) -> Path:
@@ -36,7 +36,7 @@ def socket_path(directory: Path) -> Path:
 
 @contextlib.contextmanager
 def listening(directory: Path) -> Iterator[socket.socket]:
-    """The control socket, gone afterwards; the caller has made sure that no other supervisor runs on the directory."""
+    """Open the control socket, and remove it afterwards. No other supervisor may be using the directory."""
     path = socket_path(directory)
     path.unlink(missing_ok=True)
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as listener:
@@ -63,7 +63,7 @@ def read_request(connection: socket.socket) -> tuple[str, str]:
     """A request to the supervisor: an action and a node, by id or name.
 
     Raises:
-        ControlError: that is no request.
+        ControlError: the line is not a valid request.
     """
     connection.settimeout(READ_SECONDS)
     try:
@@ -81,7 +81,7 @@ def act(directory: Path, action: str, node: str, timeout: float = 60.0) -> str:
     """Ask the supervisor to `kill`, `stop`, `start`, `pause` or `resume` a node; returns what it did.
 
     Raises:
-        ControlError: nobody runs this cluster, there is no such node, or the node is not in a state for it.
+        ControlError: the cluster is not running, the node does not exist, or its state does not allow the action.
     """
     try:
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:

@@ -1,4 +1,4 @@
-"""Says why a cluster is not ready, if its start takes long: what its nodes wait for, and the errors in their logs."""
+"""Explains a slow start of the cluster: what its nodes are waiting for, and the errors in their logs."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _LEFT_OUT: Final = ("advice", "event", "level", "node", "time", "peer", "listene
 
 
 class Delay:
-    """Looks every ten seconds until all nodes have been ready, and says only what is new."""
+    """Checks every ten seconds until all nodes have become ready, and reports only new reasons."""
 
     def __init__(self, say: Callable[[str], None]) -> None:
         self._say: Final = say
@@ -26,7 +26,7 @@ class Delay:
         self._look_at: float | None = time.monotonic() + LOOK_SECONDS
 
     def refresh(self, nodes: Collection[Node]) -> float | None:
-        """Returns in how many seconds this wants to be called again. None: never."""
+        """Returns the seconds until the next call is due, or None if no more calls are needed."""
         if self._look_at is None or all(node.was_ready for node in nodes):
             self._look_at = None
             return None
@@ -72,7 +72,7 @@ def _errors(node: Node) -> Iterator[str]:
         if any(b'"%s"' % level.encode() in line for level in _ERRORS):
             try:
                 event = json.loads(line)
-            except ValueError:  # a half line, or a log for people
+            except ValueError:  # a partial line, or a log that is not JSON
                 continue
             if isinstance(event, dict) and event.get("level") in _ERRORS:
                 told = ", ".join(f"{name} {value}" for name, value in event.items() if name not in _LEFT_OUT)

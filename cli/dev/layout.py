@@ -1,9 +1,9 @@
 """The files of a development cluster, and the content of `cluster.json`.
 
-Brokers are numbered from 1 and listen on the base port, +1, ...; controllers are numbered from 101 and listen on
-the base port + 100, ...; the schema registry is 201 and listens on the base port + 199. HTTP is another 200 above
-each. With `--host`, brokers also listen on the base port + 50, .... The addresses of the controllers are part of the
-metadata log, so a directory keeps the shape and the ports it was made with.
+Brokers are numbered from 1, and their ports count up from the base port. Controllers are numbered from 101, and their
+ports count up from the base port + 100. The schema registry is 201 and listens on the base port + 199. Each HTTP port
+is another 200 higher. With `--host`, brokers also listen on ports from the base port + 50. The controllers' addresses
+are part of the metadata log, so a directory keeps the shape and the ports it was created with.
 """
 
 from __future__ import annotations
@@ -96,7 +96,7 @@ class Layout:
     secure: bool = False
     """Whether all connections are encrypted, and clients log in with a password."""
     host: str | None = None
-    """The name under which containers and other machines reach this one, if they may reach the brokers."""
+    """The name by which containers and other machines reach this machine. None if they may not connect."""
     schema_registry: bool = False
     """Whether a schema registry runs beside the cluster."""
     nodes: tuple[NodeSpec, ...] = field(init=False)
@@ -138,7 +138,7 @@ class Layout:
 
     @property
     def bootstrap(self) -> str:
-        """Addresses of all brokers, as `bootstrap.servers` wants them."""
+        """Addresses of all brokers, in the format of `bootstrap.servers`."""
         return ",".join(node.listener for node in self.of("broker"))
 
     @property
@@ -228,7 +228,7 @@ class Layout:
         return protection(self.security_directory, node.role, FIRST_USER)
 
     def write_properties(self) -> None:
-        """Write every node's configuration file; the files are made anew at each start."""
+        """Write every node's configuration file. The files are rewritten at each start."""
         for node in self.nodes:
             node.directory.mkdir(parents=True, exist_ok=True)
             lines = [f"# {node.name} of the development cluster; written at each start of `barnabas dev`"]
@@ -236,14 +236,14 @@ class Layout:
             write_whole(node.config_file, "\n".join(lines) + "\n")
 
     def remember(self, new_uuid: Callable[[], bytes]) -> Identity:
-        """The cluster's identity, kept in the directory; made up by `new_uuid` when the directory is new.
+        """The cluster's identity, which is kept in the directory. `new_uuid` generates it for a new directory.
 
         Raises:
-            LayoutError: the directory holds a cluster of another shape or of other ports.
+            LayoutError: the directory holds a cluster with a different shape or different ports.
         """
         shape = {"controllers": self.controllers, "brokers": self.brokers, "base_port": self.base_port}
         if self.secure:
-            shape["secure"] = True  # its first user is in the metadata from the beginning
+            shape["secure"] = True  # the first user is in the metadata from the start
         try:
             kept = json.loads(self.identity_file.read_text(encoding="utf-8"))
         except FileNotFoundError:
@@ -262,7 +262,7 @@ class Layout:
         return Identity(kept["cluster_id"], directories, kept["formatted"])
 
     def forget(self) -> None:
-        """Delete the cluster that the directory has, whatever its shape. Certificates and files of others stay."""
+        """Delete the cluster in the directory, whatever its shape. Certificates and unrelated files stay."""
         try:
             was = json.loads(self.identity_file.read_text(encoding="utf-8"))["shape"]
         except FileNotFoundError:
@@ -278,14 +278,14 @@ class Layout:
         return [node for node in self.nodes if not node.data_directory.exists()]
 
     def take_back(self, made: Iterable[NodeSpec]) -> None:
-        """The first start has failed: delete what it made, and nothing that was there before. The nodes' logs stay."""
+        """Undo a failed first start. Deletes only the files that it created, and keeps the nodes' logs."""
         for node in made:
             shutil.rmtree(node.data_directory, ignore_errors=True)
         self.cluster_file.unlink(missing_ok=True)
         self.identity_file.unlink(missing_ok=True)
 
     def remember_formatted(self) -> None:
-        """From now on a controller's directory is never formatted again: a voter that lost it must not vote."""
+        """Never format a controller's directory again, because a voter that lost its data must not vote."""
         kept = json.loads(self.identity_file.read_text(encoding="utf-8"))
         write_whole(self.identity_file, json.dumps({**kept, "formatted": True}) + "\n")
 
@@ -310,7 +310,7 @@ class Layout:
 
 
 def write_whole(path: Path, text: str) -> None:
-    """Replace a file whole, so that a reader never sees half of it. An OSError has its path, also of a full disk."""
+    """Replace a file atomically. Any OSError names the path, even for a full disk."""
     scratch = path.with_name(path.name + ".tmp")
     try:
         scratch.write_text(text, encoding="utf-8")

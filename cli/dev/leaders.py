@@ -1,4 +1,4 @@
-"""Lets another broker lead a partition or coordinate a group, to see what clients make of it."""
+"""Moves a partition's leader or a group's coordinator to another broker, to see how clients react."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _GROUPS: Final = "__consumer_offsets"
 
 
 async def move_leader(admin: Admin, topic: str, partition: int, to: int | None = None) -> int:
-    """Let another replica lead, or the one on broker `to`. Returns its broker's id. Raises OrderRefused."""
+    """Make another replica the leader, or the one on broker `to`. Returns its broker id. Raises OrderRefused."""
     described = (await admin.describe_topics([topic]))[topic]
     if not isinstance(described, TopicDescription) or partition not in described.partitions:
         raise OrderRefused(f"there is no {topic}-{partition}")

@@ -1,4 +1,4 @@
-"""Sends orders to running brokers over HTTP: what should fail, and more (`broker/test_controls.py`)."""
+"""Sends orders to running brokers over HTTP: which requests should fail, and more (`broker/test_controls.py`)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _SECONDS: Final = 60.0
 
 
 class OrderRefused(Exception):
-    """A broker did not do it. The text says why."""
+    """A broker did not carry out the order. The text says why."""
 
 
 def order(brokers: Iterable[str], action: str, **given: Any) -> None:

@@ -1,7 +1,7 @@
-"""Keeps a second `barnabas dev` off a directory that one is using.
+"""Keeps a second `barnabas dev` out of a directory that is in use.
 
-The lock is inherited by the nodes, and so is held until the last of them is gone: a supervisor that was killed leaves
-nodes that need a moment to stop by themselves.
+The nodes inherit the lock, so it is held until the last node has exited. If the supervisor is killed, its nodes need a
+moment to stop by themselves.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ POLL_SECONDS = 0.05
 
 @contextlib.contextmanager
 def hold(layout: Layout) -> Iterator[None]:
-    """Hold the directory; waits for the nodes of a supervisor that is gone.
+    """Lock the directory. Waits for the nodes of a dead supervisor to exit.
 
     Raises:
-        LayoutError: another `barnabas dev` runs on it, or nodes that one left behind do not stop.
+        LayoutError: another `barnabas dev` runs on it, or the nodes of an earlier run do not stop.
     """
     with (layout.directory / ".dev.lock").open("w", encoding="utf-8") as lock:
         deadline = time.monotonic() + PATIENCE_SECONDS
@@ -35,7 +35,7 @@ def hold(layout: Layout) -> Iterator[None]:
             if control.somebody_listens(layout.directory):
                 raise LayoutError(f"another `barnabas dev` runs on {layout.directory}")
             if time.monotonic() > deadline:
-                raise LayoutError(f"a `barnabas dev` that is gone left {_left_behind(layout)} running; kill them")
+                raise LayoutError(f"an earlier `barnabas dev` left {_left_behind(layout)} running; kill them")
             time.sleep(POLL_SECONDS)
         yield
 

@@ -1,4 +1,4 @@
-"""Short questions to nodes' HTTP listeners, for the supervisor and the tests: all at once, with one deadline."""
+"""Short HTTP requests to nodes, for the supervisor and the tests. They run concurrently, with one deadline."""
 
 from __future__ import annotations
 
@@ -37,9 +37,9 @@ def probe_statuses(ports: Iterable[int], seconds: float = PROBE_SECONDS) -> dict
 
 
 def ask(ports: Iterable[int], path: str, seconds: float = PROBE_SECONDS) -> dict[int, tuple[int, bytes]]:
-    """Status code and body of each answer that is there in so many seconds, by port.
+    """The status code and body of each answer that arrives within `seconds`, by port.
 
-    Nodes that stand still cost that time once, however many there are.
+    Paused nodes cost that time only once, however many there are.
     """
     with selectors.DefaultSelector() as selector, contextlib.ExitStack() as sockets:
         for port in ports:
@@ -63,7 +63,7 @@ def _collect(selector: selectors.BaseSelector, seconds: float, request: bytes) -
                     selector.modify(connection, selectors.EVENT_READ, key.data)
                     continue
                 data = connection.recv(READ_BYTES)
-            except OSError:  # nobody listens, or it has gone
+            except OSError:  # nothing is listening, or the node has exited
                 selector.unregister(connection)
                 continue
             received += data
@@ -74,7 +74,7 @@ def _collect(selector: selectors.BaseSelector, seconds: float, request: bytes) -
 
 
 def _parse(answer: bytes) -> tuple[int, bytes]:
-    """Status code and body; code 0 for what is cut or no HTTP. Our nodes always say how long a body is."""
+    """The status code and body. The code is 0 for a truncated or non-HTTP answer. Our nodes always send a length."""
     head, _, body = answer.partition(b"\r\n\r\n")
     status, *headers = head.split(b"\r\n")
     lengths = [line.split(b":")[1] for line in headers if line.lower().startswith(b"content-length:")]

@@ -1,8 +1,8 @@
-"""The nodes of a development cluster as child processes of the supervisor: forking them, and what is known of each.
+"""The nodes of a development cluster as child processes of the supervisor: how they are forked, and their state.
 
-Each child has its own session, so that Ctrl-C reaches the supervisor alone, and its own log file. Child and supervisor
-share a pair of sockets, the channel: the child sends a byte when it is ready, and stops when it reads the end, because
-then the supervisor is gone, however it went.
+Each child has its own log file and its own session, so that Ctrl-C reaches only the supervisor. The child and the
+supervisor share a socket pair, called the channel. The child sends a byte when it is ready. It stops when it reads end
+of file, because that means the supervisor has exited or was killed.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class Node:
     status: dict[str, Any] = field(default_factory=dict)
     """The node's last status."""
     was_ready: bool = False
-    """Whether this run of it has been ready once."""
+    """Whether the node has become ready during this run."""
     asked_to_stop: bool = False
     started_at: float = 0.0
     log_start: int = 0
@@ -60,13 +60,13 @@ class Node:
         return self.spec.name
 
     def signal(self, number: signal.Signals) -> None:
-        """Send it a signal; nothing if it is gone."""
+        """Send the node a signal. Does nothing if it has exited."""
         if self.pid is not None:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self.pid, number)
 
     def last_words(self) -> str:
-        """The line that it ended with, if that is not an event of its log: why it could not start or go on."""
+        """The node's last line of output, unless it is a log event. It says why the node failed."""
         try:
             with self.spec.log_file.open("rb") as log:
                 size = log.seek(0, os.SEEK_END)
@@ -78,12 +78,12 @@ class Node:
 
 
 def fork(node: Node, main: NodeMain, shed: Callable[[], None]) -> None:
-    """Start the node's process. `shed` closes, in the child, what is the supervisor's alone."""
+    """Start the node's process. `shed` runs in the child and closes the descriptors that only the supervisor needs."""
     ours, theirs = socket.socketpair()
     node.log_start = _size(node.spec.log_file)
     sys.stdout.flush()
     sys.stderr.flush()
-    # A signal that came to the child while it still has the supervisor's handlers would be lost.
+    # A signal that reached the child while it still has the supervisor's handlers would be lost.
     signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
     try:
         pid = os.fork()
@@ -112,7 +112,7 @@ def _become(
         shed()
         _redirect(spec.log_file)
         code = main(spec, theirs.fileno())
-    except BaseException:  # noqa: BLE001 - the process ends here, and the log tells why
+    except BaseException:  # noqa: BLE001 - the process exits here, and the log says why
         traceback.print_exc()
     finally:
         with contextlib.suppress(OSError, ValueError):

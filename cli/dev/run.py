@@ -30,7 +30,9 @@ if TYPE_CHECKING:
 UUID_BYTES = 16
 
 Owner = Literal["nobody", "of the nodes", "of the directory too"]
-"""Whoever holds the other end of standard input. When it is closed, what was owned goes, however the owner ended."""
+"""What the process at the other end of standard input owns. Those things are removed when the pipe closes, however that
+process exited.
+"""
 
 
 def run(layout: Layout, *, restart: bool, fresh: bool = False, owner: Owner = "nobody") -> None:
@@ -39,7 +41,7 @@ def run(layout: Layout, *, restart: bool, fresh: bool = False, owner: Owner = "n
     Raises:
         LayoutError: the directory cannot be used as asked.
         SettingsError: an override is a mistake.
-        NodeDidNotStart: a node ended before all were ready.
+        NodeDidNotStart: a node exited before all were ready.
     """
     raise_limit()
     make_directory(layout.directory)
@@ -64,16 +66,16 @@ def run(layout: Layout, *, restart: bool, fresh: bool = False, owner: Owner = "n
                 supervisor.run(refresh, when_ready=for_clients)
         except (LayoutError, SettingsError, NodeDidNotStart):
             if is_new:
-                layout.take_back(missing)  # so that it can be started in another way
+                layout.take_back(missing)  # so that it can be started with other options
             raise
         if owner == "of the directory too" and supervisor.is_abandoned:
             shutil.rmtree(layout.directory, ignore_errors=True)
 
 
 def make_directory(directory: Path) -> None:
-    """Make the cluster's directory, if it is not there, such that git passes over it.
+    """Create the cluster's directory if it is missing, and make git ignore it.
 
-    One that has been made by somebody else may be a project: what git does there is not for us to say.
+    An existing directory may be part of a project, so its git settings are left alone.
     """
     try:
         directory.mkdir(parents=True)
@@ -84,11 +86,11 @@ def make_directory(directory: Path) -> None:
 
 
 def prepare(layout: Layout) -> Sequence[str]:
-    """Write the configuration files, and format what is not formatted. Returns lines that say what clients need besides
-    the address.
+    """Write the configuration files, and format new directories. Returns lines with the settings that clients need
+    besides the address.
 
-    A controller's directory that has been formatted once is not formatted again, also when it is gone: a voter that
-    forgot its votes would put committed metadata at risk (KAFKA-14077). A broker that lost its disk comes back empty.
+    A controller's directory is formatted only once, even if it disappears later. A voter that forgot its votes would
+    put committed metadata at risk (KAFKA-14077). A broker that lost its disk comes back empty.
 
     Raises:
         LayoutError: the directory holds another cluster, or cannot be formatted.
@@ -120,7 +122,7 @@ def prepare(layout: Layout) -> Sequence[str]:
             raise LayoutError(f"{node.name}: {error}") from None
 
     to_format = layout.of("broker") if identity.formatted else layout.nodes
-    # Nearly all of it is waiting for the disk. The threads are gone before anything is forked.
+    # Nearly all the time is spent waiting for the disk. The threads are gone before anything is forked.
     with ThreadPoolExecutor(len(to_format)) as threads:
         list(threads.map(format_node, to_format))
     if not identity.formatted:
@@ -138,10 +140,10 @@ def _for_clients(layout: Layout, access: ClientAccess | None) -> Sequence[str]:
 
 
 def _secure(layout: Layout) -> tuple[Sequence[MetadataRecord], ClientAccess | None]:
-    """Make the certificates. Returns the first user, and what clients need."""
+    """Create the certificates. Returns the first user, and the settings that clients need."""
     if not layout.secure:
         return (), None
-    from barnabas.cli.secure.local import LocalSecurity  # with all of cryptography
+    from barnabas.cli.secure.local import LocalSecurity  # imports all of cryptography
 
     security = LocalSecurity(layout.security_directory)
     return security.first_user(), security.access(layout.bootstrap, layout.registry_url)

@@ -14,9 +14,9 @@ _USERS_FILE: Final = "registry.users"
 
 
 def write_registry_files(layout: Layout, access: ClientAccess | None) -> list[str]:
-    """Write the registry's settings, anew at each start. Returns the lines that tell clients its address.
+    """Write the registry's settings at each start. Returns the lines that give clients its address.
 
-    `access`: what clients of a secure cluster need.
+    `access` has the settings for clients of a secure cluster.
     """
     registry = layout.registry
     everywhere = f"0.0.0.0:{registry.port}"
@@ -27,7 +27,7 @@ def write_registry_files(layout: Layout, access: ClientAccess | None) -> list[st
     }
     if access is not None:
         settings |= _protection(layout, access)
-    registry.directory.mkdir(mode=0o700, exist_ok=True)  # the settings of a secure one have a password
+    registry.directory.mkdir(mode=0o700, exist_ok=True)  # in a secure cluster, the settings contain a password
     lines = [f"# {registry.name} of the development cluster; written at each start of `barnabas dev`"]
     lines += [f"{name}={value}" for name, value in settings.items()]
     write_whole(registry.config_file, "\n".join(lines) + "\n")
@@ -36,7 +36,7 @@ def write_registry_files(layout: Layout, access: ClientAccess | None) -> list[st
 
 
 def _protection(layout: Layout, access: ClientAccess) -> dict[str, str]:
-    """Encrypt the connections of clients, and let the first user in."""
+    """Encrypt client connections, and give the first user access."""
     from barnabas.cli.secure.certificates import write_secret
 
     users = layout.security_directory / _USERS_FILE

@@ -30,7 +30,7 @@ FIELDS: Final = {
 
 
 class Screen:
-    """Draws the nodes' state when it changes, and asks for it once a second, if standard output is a terminal."""
+    """If standard output is a terminal, polls the nodes' state once a second and draws it when it changes."""
 
     def __init__(self) -> None:
         self._live: Live | None = None
@@ -39,7 +39,7 @@ class Screen:
 
     @contextlib.contextmanager
     def opened(self) -> Iterator[None]:
-        """Draw while this is entered; the last table stays."""
+        """Draw during the `with` block. The last table stays on the screen."""
         if not sys.stdout.isatty():
             yield
             return
@@ -51,7 +51,7 @@ class Screen:
             yield
 
     def report(self, text: str, stream: TextIO | None = None) -> None:
-        """Print lines, above the table if there is one. A full disk or no reader is no reason to stop."""
+        """Print lines, above the table if there is one. A full disk or a closed pipe is ignored."""
         with contextlib.suppress(OSError):
             if self._live is not None:
                 console = self._live.console
@@ -61,11 +61,11 @@ class Screen:
                 print(text, file=stream, flush=True)
 
     def explain(self, line: str) -> None:
-        """The same for something that programs which read standard output do not expect there."""
+        """Like `report`, for a line that programs do not expect on standard output."""
         self.report(line, sys.stderr)
 
     def refresh(self, supervisor: Supervisor) -> float | None:
-        """Draw again if there is news; in how many seconds there may be some, None for never."""
+        """Redraw if something changed. Returns the seconds until the next change is possible, or None for never."""
         if self._live is None:
             return None
         now = time.monotonic()

@@ -1,8 +1,8 @@
 """The parent of a development cluster: starts the nodes, watches them, acts on them, stops them.
 
-It imports what the nodes need once and forks, because interpreters that import everything are most of a cluster's
-start-up time. For that it stays a single thread without trio: a fork copies no thread and no event loop. It never
-waits for a node, only for events: signals, ends of children, requests of other shells, words on a node's channel.
+It imports the nodes' modules once and then forks, because imports take most of a cluster's startup time. It therefore
+stays single-threaded and does not use trio: a fork copies neither threads nor an event loop. It never blocks on a node.
+It waits only for events: signals, child exits, requests from other shells, and data on a node's channel.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ from barnabas.cli.dev.ownership import hold
 from barnabas.cli.dev.probe import probe_statuses
 from barnabas.cli.dev.processes import SIGNALS, Node, NodeMain, fork
 
-# Ctrl-C has stopped everything within 5 s: brokers have the first part, controllers the second, SIGKILL the rest.
+# Ctrl-C stops everything within 5 s. Brokers get the first part of that time, controllers the second, SIGKILL the rest.
 BROKER_STOP_SECONDS = 2.5
 STOP_SECONDS = 4.0
-# A node that dies again at once is started again after ever longer pauses.
+# A node that keeps dying is restarted after longer and longer pauses.
 FIRST_RESTART_PAUSE = 0.5
 LONGEST_RESTART_PAUSE = 30.0
 SETTLED_SECONDS = 10.0
@@ -38,7 +38,7 @@ TAKEN = os.strerror(errno.EADDRINUSE)
 
 
 class NodeDidNotStart(Exception):
-    """A node ended before the cluster was ready; the text says which and why."""
+    """A node exited before the cluster was ready. The text names the node and the reason."""
 
 
 class Supervisor:
@@ -47,7 +47,7 @@ class Supervisor:
     Args:
         layout: the cluster.
         node_main: runs one node in the forked child.
-        restart: start a node again that died by itself.
+        restart: restart a node that dies unexpectedly.
         report: called with lines for people on each event.
     """
 
@@ -105,11 +105,11 @@ class Supervisor:
     def run(self, refresh: Callable[[], float | None], when_ready: Sequence[str] = ()) -> None:
         """Start every node, then watch until a signal says stop; all nodes are gone on return.
 
-        `refresh` is called after each round, to draw the screen; it returns in how many seconds it wants to be called
-        at the latest. `when_ready` are lines for the user, once all nodes are ready.
+        `refresh` is called after each round to draw the screen. It returns the maximum number of seconds until its next
+        call. `when_ready` has the lines to print once all nodes are ready.
 
         Raises:
-            NodeDidNotStart: a node ended by itself before all were ready. The others have been stopped.
+            NodeDidNotStart: a node exited before all were ready. The others have been stopped.
         """
         self._when_ready = when_ready
         for spec in self.layout.nodes:
@@ -129,7 +129,7 @@ class Supervisor:
             raise NodeDidNotStart(f"{failed.name} did not start: {words}")
 
     def observe(self) -> None:
-        """Ask the nodes how they are."""
+        """Ask the nodes for their status."""
         asked = [node for node in self.nodes.values() if node.state in ("starting", "ready", "not ready")]
         statuses = probe_statuses(node.spec.http_port for node in asked)
         for node in asked:
@@ -142,7 +142,7 @@ class Supervisor:
     # Rounds
 
     def _patience(self, refresh_within: float | None) -> float | None:
-        """How long to wait for events at most."""
+        """The maximum time to wait for events."""
         now = time.monotonic()
         waits = [max(0.0, node.restart_at - now) for node in self.nodes.values() if node.restart_at is not None]
         if self._is_file_old:
@@ -183,7 +183,7 @@ class Supervisor:
         self._selector.register(node.channel, selectors.EVENT_READ, lambda: self._hear(node))
 
     def _shed(self) -> None:
-        """In a child: close what is the supervisor's alone. The directory's lock stays, until the last node is gone."""
+        """In a child, close the supervisor's descriptors. The directory stays locked until the last node exits."""
         for key in list(self._selector.get_map().values()):
             if isinstance(key.fileobj, socket.socket):
                 key.fileobj.close()
@@ -191,7 +191,7 @@ class Supervisor:
         self._wakeup_writer.close()
 
     def _hear(self, node: Node) -> None:
-        """A node says that it is ready, or has closed its channel because it ends."""
+        """A node says that it is ready, or has closed its channel because it is exiting."""
         assert node.channel is not None
         if not node.channel.recv(16):
             self._close_channel(node)
@@ -203,7 +203,7 @@ class Supervisor:
                 self._go_on_starting()
 
     def _go_on_starting(self) -> None:
-        """The schema registry starts once the cluster is ready, and then all is."""
+        """Start the schema registry once the cluster is ready. Startup is complete when the registry is ready."""
         if any(self.nodes[spec.id].state != "ready" for spec in self.layout.nodes):
             return
         registry = self.nodes.get(self.layout.registry.id)
@@ -212,7 +212,8 @@ class Supervisor:
             self._write_cluster_file()
         elif registry is None or registry.state == "ready":
             self._announced = True
-            # At once, because `--detach` shows what there is when it finds the first line.
+            # Report all lines together, because `--detach` prints only the output that exists when it finds the first
+            # line.
             self._report("\n".join([f"ready: bootstrap.servers={self.layout.bootstrap}", *self._when_ready]))
 
     def _close_channel(self, node: Node) -> None:
@@ -222,7 +223,7 @@ class Supervisor:
             node.channel = None
 
     def _reap(self) -> None:
-        """Take note of children that ended, stand still or go on."""
+        """Record which children have exited, paused or resumed."""
         for node in self.nodes.values():
             while node.pid is not None:
                 pid, status = os.waitpid(node.pid, os.WNOHANG | os.WUNTRACED | os.WCONTINUED)
@@ -256,7 +257,7 @@ class Supervisor:
         node.waiting_for_exit.clear()
 
     def _what_next(self, node: Node) -> str:
-        """After a death: start the node again in a while, or say how its user does it."""
+        """After a node dies, schedule its restart, or tell the user how to start it."""
         if not self._restart:
             again = f"barnabas dev start {node.spec.id} --dir {self.layout.directory}"
             return f"log: {node.spec.log_file}; to start it again: {again}"
@@ -267,7 +268,7 @@ class Supervisor:
         return f"log: {node.spec.log_file}; starting it again in {pause:g} s"
 
     def _write_cluster_file(self) -> None:
-        """A file that cannot be written is no reason to stop the nodes: it is said once, and tried again."""
+        """If the file cannot be written, report that once and try again later. The nodes keep running."""
         try:
             self.layout.write_cluster_file({node.spec.id: node.pid for node in self.nodes.values()})
         except OSError as error:
@@ -300,7 +301,7 @@ class Supervisor:
         refresh()
 
     def _ask_to_stop(self, node: Node) -> None:
-        """SIGTERM, unless somebody did that before: a second one would end the node at once."""
+        """Send SIGTERM, unless it was sent before. A second SIGTERM would make the node exit at once."""
         if not node.asked_to_stop:
             node.asked_to_stop, node.state = True, "stopping"
             node.signal(signal.SIGCONT)
@@ -367,7 +368,7 @@ def _after_colon(text: str) -> str:
 
 
 def _answer(connection: socket.socket, answer: dict[str, str]) -> None:
-    """Answer and close; a caller that has gone away is no matter."""
+    """Answer and close the connection. It is fine if the caller has gone away."""
     with contextlib.suppress(OSError), connection:
         connection.sendall(json.dumps(answer).encode() + b"\n")
 

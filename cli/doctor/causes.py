@@ -1,4 +1,4 @@
-"""Finds out which findings explain others: a broken broker explains much of what is wrong with topics."""
+"""Finds out which findings explain others. For example, a broken broker explains many problems of topics."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from barnabas.protocol.dataclass import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Cause:
-    """A finding, and those that it explains."""
+    """A finding, and the findings that it explains."""
 
     finding: Finding
     consequences: list[Finding] = field(default_factory=list)
 
     @property
     def severity(self) -> Severity:
-        """The worst that it comes to."""
+        """The highest severity of the finding and its consequences."""
         order = list(Severity)
         return min((each.severity for each in (self.finding, *self.consequences)), key=order.index)
 

@@ -1,4 +1,4 @@
-"""The command: look, judge, show; exit code 1 if something is wrong or endangered."""
+"""The command: examine the cluster, run the checks, print the findings. Exits with 1 on errors or warnings."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _CHECKS = (partitions.check, placement.check, nodes.check, quorum.check, setting
 def doctor(
     between: Annotated[
         float,
-        typer.Option(min=0, metavar="SECONDS", help="Time between two checks, which find growing lag. 0: check once."),
+        typer.Option(min=0, metavar="SECONDS", help="Time between two checks, to detect growing lag. 0: check once."),
     ] = 10.0,
     as_json: AsJson = False,
     *,
@@ -78,7 +78,7 @@ def _not_checked(seen: Examination, what: str) -> Finding:
 
 
 def _not_allowed(failures: Sequence[str]) -> Finding:
-    """All that the user may not see, as one finding: the cure is the same."""
+    """One finding for everything that the user may not see, because the fix is the same."""
     things = [what.partition(_FORBIDDEN)[0].rpartition(":")[0].rpartition(": ")[2] for what in failures]
     return Finding(
         Severity.WARNING,
@@ -86,8 +86,8 @@ def _not_allowed(failures: Sequence[str]) -> Finding:
         "your user",
         f"may not look at everything: {listed(dict.fromkeys(things))}",
         _UNSEEN,
-        "log in as a super user, or let this one look: barnabas acl allow USER describe,describe-configs --cluster "
-        "--topic '*'; barnabas acl allow USER describe --group '*'",
+        "log in as a super user, or grant this user access: barnabas acl allow USER describe,describe-configs "
+        "--cluster --topic '*'; barnabas acl allow USER describe --group '*'",
     )
 
 

@@ -1,5 +1,5 @@
-"""Asks all brokers for the quorum at once. A broker without an answer is cut off from the controllers; if no broker
-has one, they have no leader.
+"""Asks all brokers to describe the quorum, concurrently. A broker that gets no answer is cut off from the controllers.
+If no broker gets an answer, the controllers have no leader.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from barnabas.protocol.errors import ErrorCode
 
 _QUORUM_SECONDS: Final = 5.0
 _TIMES_SLOWER: Final = 20
-"""Than the quickest broker another one may be: machines differ."""
+"""How many times slower than the fastest broker another broker may be, because machines differ."""
 
 
 @dataclass(slots=True)
@@ -34,7 +34,7 @@ class ControllersSeen:
 
 
 async def ask_controllers(admin: Admin, brokers: Iterable[int], failures: list[str]) -> ControllersSeen:
-    """Takes a few seconds where there is no answer. Other errors go to `failures`."""
+    """Takes a few seconds if a broker does not answer. Other errors are added to `failures`."""
     wanted = set(brokers)
     seen = ControllersSeen()
     answered: set[int] = set()
@@ -70,6 +70,6 @@ def _is_late(error: ClientError) -> bool:
 
 
 def _clock(quorum: QuorumDescription, before: float, after: float) -> ClockReading | None:
-    """The active controller keeps up with itself: it says so by its clock."""
+    """Read the active controller's clock from its own last caught-up time, which is always the present."""
     now_ms = next((voter.last_caught_up_ms for voter in quorum.voters if voter.id == quorum.leader_id), -1)
     return None if now_ms < 0 else ClockReading(now_ms / 1000 - after, now_ms / 1000 - before)

@@ -1,4 +1,4 @@
-"""Collects all that the checks need to know. Values that may grow are read twice."""
+"""Collects the data for the checks. Values that may grow are read twice."""
 
 from __future__ import annotations
 
@@ -21,22 +21,23 @@ from barnabas.protocol.errors import ErrorCode
 
 _CONNECT_SECONDS: Final = 3.0
 _SETTLE_SECONDS: Final = 1.0
-"""Until a topic that was just made has its leaders, and one that was deleted is gone."""
+"""Time for a new topic to get its leaders, and for a deleted topic to disappear."""
 
 Settings = dict[str, dict[str, str | None]]
 
 
 async def connect(host: str, port: int) -> None:
-    """Connect and hang up. OSError."""
+    """Connect and disconnect. Raises OSError."""
     stream = await trio.open_tcp_stream(host, port)
     await stream.aclose()
 
 
 async def examine(admin: Admin, between: float) -> Examination:
-    """Look, and again after `between` seconds unless that is 0. ClientError if the cluster cannot be asked at all.
+    """Examine the cluster, and again after `between` seconds unless that is 0. Raises ClientError if the cluster cannot
+    be reached at all.
 
-    Once is enough where brokers do not hear the controllers: that is told at once, and these brokers still wait for an
-    answer, so a second look would wait behind it.
+    If brokers cannot reach the controllers, one pass is enough. The user hears of it at once, and a second pass would
+    queue behind the requests that those brokers are still waiting on.
     """
     first = await _look(admin)
     if not between or first.controllers is not None or first.without_controller:
@@ -57,9 +58,9 @@ async def _look(admin: Admin) -> Examination:
     configs = await _configs(admin, BROKER, map(str, live), failures)
     disks = await _disks(admin, live, failures)
     ends = await _certificate_ends([each.node for each in cluster.brokers if each.node.id in live], configs)
-    # Last: a broker that waits for a controller answers nothing else on the same connection.
+    # Do this last, because a broker that waits for a controller answers nothing else on the same connection.
     seen = await ask_controllers(admin, live, failures)
-    if failures:  # a broker may have been lost, and fenced, since the first look
+    if failures:  # a broker may have been lost, and fenced, since the first request
         snapshot = replace(snapshot, cluster=await admin.describe_cluster())
         fenced = frozenset(broker.node.id for broker in snapshot.cluster.brokers if broker.fenced)
     return Examination(
@@ -80,7 +81,7 @@ async def _look(admin: Admin) -> Examination:
 
 
 async def _certificate_ends(brokers: Iterable[Node], configs: Settings) -> dict[int, float]:
-    """When the certificates end that brokers show to clients."""
+    """The expiry time of the certificate that each broker presents to clients."""
     found: dict[int, float] = {}
 
     async def ask(node: Node) -> None:
@@ -96,7 +97,7 @@ async def _certificate_ends(brokers: Iterable[Node], configs: Settings) -> dict[
 
 
 async def _settled(admin: Admin, snapshot: Snapshot) -> Snapshot:
-    """Look again at topics that are not well: they may just be made, or deleted, or their replicas catch up."""
+    """Check unhealthy topics again. They may just have been created or deleted, or may be catching up."""
     doubtful = {topic.name: topic for topic in snapshot.topics if not all(map(_is_well, topic.partitions.values()))}
     if not doubtful:
         return snapshot
@@ -115,7 +116,7 @@ def _is_well(partition: PartitionView) -> bool:
 
 
 async def _disks(admin: Admin, brokers: Iterable[int], failures: list[str]) -> dict[int, BrokerDisks]:
-    """The disks of the brokers that can report them. The first releases could not."""
+    """The disks of the brokers that can report them. Early releases cannot."""
     found: dict[int, BrokerDisks] = {}
     for broker, disks in (await admin.describe_log_dirs(brokers)).items():
         if isinstance(disks, BrokerDisks):
@@ -159,7 +160,7 @@ async def _configs(admin: Admin, kind: int, names: Iterable[str], failures: list
 
 
 async def _unreachable(brokers: Iterable[BrokerDescription]) -> tuple[Unreachable, ...]:
-    """Fenced brokers are tried too: one that runs is cut off, and not dead."""
+    """Fenced brokers are tried too. A fenced broker that accepts connections is cut off, not dead."""
     found: list[Unreachable] = []
 
     async def attempt(node: Node) -> None:
@@ -175,7 +176,7 @@ async def _unreachable(brokers: Iterable[BrokerDescription]) -> tuple[Unreachabl
 
 
 async def _why_not(host: str, port: int) -> str | None:
-    """Why an address cannot be connected to; None if it can."""
+    """The reason why a connection to this address fails, or None if it succeeds."""
     try:
         with trio.fail_after(_CONNECT_SECONDS):
             await connect(host, port)
@@ -187,7 +188,7 @@ async def _why_not(host: str, port: int) -> str | None:
 
 
 def _reason(error: OSError) -> str:
-    """trio tells what became of all attempts, and keeps the errors behind that."""
+    """trio reports all failed attempts as one error, and keeps the individual errors as its cause."""
     attempts = error.__cause__.exceptions if isinstance(error.__cause__, BaseExceptionGroup) else (error.__cause__,)
     codes = [each.errno for each in (error, *attempts) if isinstance(each, OSError) and each.errno]
     return os.strerror(codes[-1]) if codes else str(error)

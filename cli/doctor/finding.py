@@ -22,7 +22,7 @@ class Severity(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """One thing that is not as it should be. `check` is a stable name, for programs."""
+    """One problem. `check` is a stable name, for programs."""
 
     severity: Severity
     check: str
@@ -31,9 +31,9 @@ class Finding:
     why: str
     advice: str
     ails: frozenset[int] = frozenset()
-    """The brokers that are not well by this finding, which may be the cause of others."""
+    """The brokers that this finding shows to be unhealthy. They may be the cause of other findings."""
     due_to: frozenset[int] = frozenset()
-    """The brokers that explain this finding if they are not well."""
+    """The brokers that explain this finding if they are unhealthy."""
 
     def __str__(self) -> str:
         return f"{self.severity.value} {self.check}: {self.entity}: {self.problem}"
@@ -41,7 +41,7 @@ class Finding:
 
 @dataclass(frozen=True, slots=True)
 class Unreachable:
-    """An address that a broker tells its clients, and why it cannot be connected to from here."""
+    """An address that a broker advertises to clients, and why we cannot connect to it."""
 
     broker: int
     address: str
@@ -58,7 +58,7 @@ class ControllerDoor:
 
 @dataclass(frozen=True, slots=True)
 class Examination:
-    """All that was seen. `earlier` is the look before, to tell what grows; None if there was only one."""
+    """All collected data. `earlier` is the previous snapshot, to detect growth, or None after a single pass."""
 
     snapshot: Snapshot
     earlier: Snapshot | None = None
@@ -69,16 +69,16 @@ class Examination:
     failures: tuple[str, ...] = ()
     """The things that could not be checked."""
     answering: frozenset[int] = frozenset()
-    """Fenced brokers that can be connected to nevertheless."""
+    """Fenced brokers that still accept connections."""
     disks: Mapping[int, BrokerDisks] = field(default_factory=dict)
     controller_clock: ClockReading | None = None
     """The clock of the active controller."""
     without_controller: frozenset[int] = frozenset()
     """Brokers that got no answer from the active controller, though others did."""
     certificate_ends: Mapping[int, float] = field(default_factory=dict)
-    """When the certificate of a broker's listener ends, in seconds since 1970."""
+    """When the certificate of each broker's listener expires, in seconds since 1970."""
     controllers: tuple[ControllerDoor, ...] | None = None
-    """Looked at only where no broker got an answer from the active controller."""
+    """Checked only if no broker got an answer from the active controller."""
 
 
 def listed(items: Iterable[object], *, most: int = 8) -> str:

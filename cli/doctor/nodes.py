@@ -13,11 +13,11 @@ from barnabas.client.admin_types import BrokerDisks, ClockReading
 from barnabas.client.metadata import NO_LEADER
 
 _APART_SECONDS: Final = 1.0
-"""Clocks that are set by the network differ by milliseconds."""
+"""Clocks that are synchronised over the network differ by only milliseconds."""
 
 
 def check(seen: Examination) -> Iterator[Finding]:
-    """All findings about single nodes that are not about what they hold."""
+    """All findings about individual nodes, except those about their partitions."""
     yield from _without_controller(seen)
     yield from _not_following(seen)
     yield from _clocks(seen)
@@ -38,7 +38,7 @@ def _without_controller(seen: Examination) -> Iterator[Finding]:
 
 
 def _not_following(seen: Examination) -> Iterator[Finding]:
-    """A broker that runs, but is out of sync in all partitions that another one leads."""
+    """Find running brokers that are out of sync in every partition that some other broker leads."""
     brokers = seen.snapshot.cluster.brokers
     well = {broker.node.id for broker in brokers if not broker.fenced} - {each.broker for each in seen.unreachable}
     follows: Counter[tuple[int, int]] = Counter()
@@ -137,6 +137,6 @@ def _set_aside(seen: Examination) -> Iterator[Finding]:
         + listed((f"{each.log_directory}/{each.folder}" for each in logs), most=2),
         "the metadata did not know them when the broker started: they may be the last copies of records, or only take "
         "up room",
-        "if the controllers lost metadata, restore these and restart the brokers, which take their logs back; else "
-        "delete the folders once nobody needs the records",
+        "if the controllers lost metadata, restore it and restart the brokers, which then take their logs back; "
+        "otherwise delete the folders once the records are no longer needed",
     )

@@ -10,11 +10,11 @@ from barnabas.client.admin import TopicDescription
 from barnabas.client.metadata import NO_LEADER, PartitionView
 
 _LEAST_GROWTH: Final = 1
-"""Offsets by which a group's lag must grow between two looks."""
+"""Offsets by which a group's lag must grow between two snapshots."""
 
 
 def check(seen: Examination) -> Iterator[Finding]:
-    """All findings about partitions and who reads them."""
+    """All findings about partitions and the groups that read them."""
     for topic in seen.snapshot.topics:
         min_isr = _min_isr(seen, topic)
         yield from _offline(topic)
@@ -29,7 +29,7 @@ def _min_isr(seen: Examination, topic: TopicDescription) -> int:
 
 
 def _effective(min_isr: int, partition: PartitionView) -> int:
-    """Brokers ask for no more replicas than a partition has."""
+    """Brokers cap min.insync.replicas at the partition's number of replicas."""
     return min(min_isr, len(partition.replicas))
 
 
@@ -38,7 +38,7 @@ def _which(topic: TopicDescription, has: Callable[[PartitionView], bool]) -> lis
 
 
 def _missing(topic: TopicDescription, numbers: list[int]) -> frozenset[int]:
-    """The brokers that should have these partitions and do not keep up."""
+    """The brokers that have replicas of these partitions, but are out of sync."""
     partitions = [topic.partitions[number] for number in numbers]
     return frozenset(broker for p in partitions for broker in p.replicas if broker not in p.isr)
 
@@ -71,7 +71,7 @@ def _under_min_isr(topic: TopicDescription, min_isr: int) -> Iterator[Finding]:
             f"{counted(len(numbers), 'partition')} with fewer replicas in sync than "
             f"min.insync.replicas={min_isr} asks for: {listed(numbers)}",
             "producers with acks=all are refused (NOT_ENOUGH_REPLICAS)",
-            f"bring {named_brokers(missing)} back into sync: start what does not run, or find what slows it down",
+            f"bring {named_brokers(missing)} back into sync: start any broker that is down, or find out why it is slow",
             due_to=missing,
         )
 
@@ -86,7 +86,7 @@ def _under_replicated(topic: TopicDescription, min_isr: int) -> Iterator[Finding
             f"topic {topic.name}",
             f"{counted(len(numbers), 'partition')} with replicas out of sync: {listed(numbers)}",
             "they survive fewer failures than planned",
-            f"bring {named_brokers(missing)} back into sync: start what does not run, or find what slows it down",
+            f"bring {named_brokers(missing)} back into sync: start any broker that is down, or find out why it is slow",
             due_to=missing,
         )
 
@@ -108,5 +108,5 @@ def _falling_behind(seen: Examination) -> Iterator[Finding]:
             f"lag grew from {earlier} to {lag} in {seconds:.0f} s" + (", and nothing was committed" if stands else ""),
             "it reads more slowly than producers write; retention may delete records before the group reads them",
             f"`barnabas group describe {group}` shows its members: "
-            + ("check that they run and commit" if stands else "add some, up to one a partition, or make them faster"),
+            + ("check that they run and commit" if stands else "add more, up to one per partition, or speed them up"),
         )

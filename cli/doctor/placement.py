@@ -10,15 +10,15 @@ from barnabas.cli.doctor.finding import Examination, Finding, Severity, counted,
 from barnabas.client.metadata import NO_LEADER, PartitionView
 
 _IMBALANCE_PERCENT: Final = 10
-"""As leader.imbalance.per.broker.percentage."""
+"""The same as leader.imbalance.per.broker.percentage."""
 _SKEW_RATIO: Final = 1.5
-"""A broker's share against the mean."""
+"""The ratio of a broker's share to the mean."""
 _SKEW_LEAST: Final = 5
-"""Partitions above the mean, below which a share is no burden."""
+"""A share that is fewer than this many partitions above the mean is not reported."""
 
 
 def check(seen: Examination) -> Iterator[Finding]:
-    """All findings about brokers and what they hold."""
+    """All findings about brokers and their partitions."""
     yield from _fenced(seen)
     yield from _unreachable(seen)
     yield from _imbalance(seen)

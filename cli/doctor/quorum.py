@@ -9,7 +9,7 @@ from barnabas.cli.doctor.finding import ControllerDoor, Examination, Finding, Se
 from barnabas.client.admin import QuorumDescription, QuorumReplica
 
 _BEHIND_MS: Final = 10_000
-"""Since a voter had all that the leader had."""
+"""A voter is behind if it last caught up with the leader longer ago than this."""
 
 
 def check(seen: Examination) -> Iterator[Finding]:
@@ -65,7 +65,7 @@ def _lost(controllers: Sequence[ControllerDoor]) -> Finding:
         Severity.ERROR,
         "no-quorum-leader",
         "the controllers",
-        "answer no broker: they have no leader"
+        "do not answer any broker: they have no leader"
         + (f"; {len(away)} of {len(controllers)} cannot be connected to from here: {listed(away)}" if away else ""),
         "the cluster cannot change: no new topics, no new leaders, no brokers that join or leave",
         f"start the controllers: {majority} of {len(controllers)} must run and reach each other"
@@ -75,7 +75,7 @@ def _lost(controllers: Sequence[ControllerDoor]) -> Finding:
 
 
 def _now_ms(quorum: QuorumDescription) -> int:
-    """The leader's clock: when it was last in step with itself."""
+    """The time on the leader's clock, taken from its own last caught-up time."""
     return max((voter.last_caught_up_ms for voter in quorum.voters if voter.id == quorum.leader_id), default=-1)
 
 

@@ -1,5 +1,5 @@
 """Finds listeners that let other machines in without encryption, clusters in which everybody may do everything, and
-certificates that end soon.
+certificates that expire soon.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ _HANDSHAKE_SECONDS: Final = 3.0
 
 
 def check(seen: Examination) -> Iterator[Finding]:
-    """All findings about encryption. What works, but can be read by others, is but a note."""
+    """All findings about encryption. A cluster that works but can be eavesdropped on gets only a note."""
     yield from _plain_text(seen)
     yield from _permissions(seen)
     yield from _differing(seen)
@@ -63,7 +63,7 @@ def _permissions(seen: Examination) -> Iterator[Finding]:
 
 
 def _differing(seen: Examination) -> Iterator[Finding]:
-    """Settings that say who may do what, where brokers do not agree."""
+    """Find permission settings that differ between brokers."""
     for name in _SAME_EVERYWHERE:
         having: dict[str, list[int]] = {}
         for broker, config in seen.broker_configs.items():
@@ -110,7 +110,7 @@ def _plain_text(seen: Examination) -> Iterator[Finding]:
 
 
 def _open_addresses(config: Mapping[str, str | None]) -> Iterator[str]:
-    """Those of the broker that accept plain text from other machines, and those of its controllers."""
+    """The broker's addresses that accept plain text from other machines, and those of its controllers."""
     if not config.get("listeners"):
         return
     try:
@@ -135,17 +135,18 @@ def _certificates(seen: Examination) -> Iterator[Finding]:
                 Severity.ERROR if end < now else Severity.WARNING,
                 "certificate-ends",
                 f"broker {broker}",
-                f"its certificate {'ended' if end < now else 'ends'} on {datetime.fromtimestamp(end, UTC):%Y-%m-%d}",
+                f"its certificate {'expired' if end < now else 'expires'} on "
+                f"{datetime.fromtimestamp(end, UTC):%Y-%m-%d}",
                 "then no client and no other node can connect to it any more",
-                "put a new certificate in the place of the old file; the node uses it at once. `barnabas secure renew` "
+                "replace the old file with a new certificate; the node uses it at once. `barnabas secure renew` "
                 "makes one if `barnabas secure init` made the old one",
             )
 
 
 async def ask_certificate_end(host: str, port: int) -> float | None:
-    """When the certificate at this address ends, in seconds since 1970. None if none is shown."""
+    """When the certificate at this address expires, in seconds since 1970. None if there is no certificate."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # one that has ended must be seen, too
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # accept expired ones too
     try:
         with trio.fail_after(_HANDSHAKE_SECONDS):
             stream = await trio.open_ssl_over_tcp_stream(host, port, ssl_context=context, https_compatible=True)
@@ -167,5 +168,5 @@ def encrypted_ports(config: Mapping[str, str | None]) -> set[int]:
 
 
 def _settings(config: Mapping[str, str | None]) -> Settings:
-    """SettingsError if another server than ours has settings that ours would refuse."""
+    """Raises SettingsError if a server other than Barnabas has settings that Barnabas would refuse."""
     return Settings.of({name: config[name] for name in _READ if config.get(name)})

@@ -9,17 +9,17 @@ from barnabas.cli.doctor.finding import Examination, Finding, Severity, counted,
 from barnabas.client.admin import TopicDescription
 
 _ENOUGH: Final = 3
-"""Replicas for what must not be lost."""
+"""The number of replicas for data that must not be lost."""
 _BROKER_DEFAULTS: Final = {
     "default.replication.factor": 2,
     "offsets.topic.replication.factor": _ENOUGH,
     "transaction.state.log.replication.factor": _ENOUGH,
 }
-"""Settings for topics to come, and the least that does not endanger them."""
+"""The defaults for new topics, each with its lowest safe value."""
 
 
 def check(seen: Examination) -> Iterator[Finding]:
-    """All findings about settings; what a cluster is too small for is but a note."""
+    """All findings about settings. If the cluster is too small for a safer setting, the finding is only a note."""
     brokers = len(seen.snapshot.cluster.brokers)
     yield from _single_replicas(seen, brokers)
     yield from _internal_topics(seen, brokers)

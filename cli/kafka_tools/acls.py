@@ -43,7 +43,7 @@ class Place:
 
 @dataclass(frozen=True, slots=True, order=True)
 class Entry:
-    """What an ACL says about a resource. Prints as Kafka's program shows it."""
+    """The part of an ACL that is not the resource. Prints as Kafka's program shows it."""
 
     principal: str
     host: str
@@ -75,10 +75,10 @@ def acls(arguments: Sequence[str]) -> None:
 
 
 def _check(found: Namespace) -> None:
-    """UsageError for options that contradict each other, or that lack another."""
+    """Raise UsageError for options that contradict each other, or that need another option."""
     of_role = found.producer or found.consumer
     if of_role and (found.operation or found.deny_principal or found.deny_host):
-        raise UsageError("--producer and --consumer name the operations, and only allow")
+        raise UsageError("--producer and --consumer name the operations, and can only allow them")
     if found.producer and not found.topic:
         raise UsageError("--producer needs --topic")
     if found.consumer and not (found.topic and found.group):
@@ -107,7 +107,7 @@ def places(found: Namespace) -> list[Place]:
 
 
 def entries(found: Namespace, resource: AclResource) -> list[Entry]:
-    """What the options say about each resource of this type. Nothing if they name no user."""
+    """The entries that the options give to each resource of this type. Empty if they name no user."""
     operations = _operations(found, resource)
     return sorted(
         Entry(principal_of(principal), host, operation, permission)
@@ -191,7 +191,7 @@ def _print(shown: Iterable[tuple[Place, Entry]]) -> None:
 
 
 async def _described(admin: Admin, where: Sequence[Place]) -> list[tuple[Place, Entry]]:
-    """The ACLs at these places, or all."""
+    """The ACLs of these resources, or all ACLs."""
     found: set[tuple[Place, Entry]] = set()
     for place in where or (None,):
         for acl in await admin.describe_acls(None if place is None else _filter(place)):
@@ -207,7 +207,7 @@ def _acl(place: Place, entry: Entry) -> Acl:
 
 
 def _filter(place: Place, entry: Entry | None = None) -> AclFilter:
-    """Finds the ACLs at a place: one, or all."""
+    """A filter for one ACL of a resource, or for all of them."""
     if entry is None:
         return AclFilter(place.resource, place.name, pattern=place.pattern)
     return AclFilter(

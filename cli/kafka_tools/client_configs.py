@@ -1,4 +1,4 @@
-"""The part of `kafka-configs` that is about users, clients and addresses: their quotas, and passwords for SCRAM."""
+"""The part of `kafka-configs` for users, clients and addresses: their quotas and SCRAM passwords."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ async def _alter_passwords(user: str, added: Mapping[str, str], deleted: Sequenc
 
 
 async def describe(entities: Mapping[str, str | None], admin: Admin) -> None:
-    """Print the quotas of those who are meant, and the passwords of users."""
+    """Print the quotas of the selected entities, and the SCRAM credentials of users."""
     fields = {CLIENT_KINDS[kind]: name for kind, name in entities.items()}
     for entity, quotas in sorted((await admin.describe_quotas()).items(), key=lambda each: str(each[0])):
         names = {field: name for field in _SHOWN if (name := getattr(entity, field)) is not None}

@@ -1,4 +1,4 @@
-"""`kafka-broker-api-versions`, `kafka-get-offsets` and `kafka-log-dirs`: questions to brokers."""
+"""`kafka-broker-api-versions`, `kafka-get-offsets` and `kafka-log-dirs`: read-only queries to brokers."""
 
 from __future__ import annotations
 

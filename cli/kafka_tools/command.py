@@ -1,7 +1,7 @@
 """Runs one of Kafka's programs by its name: `python -m barnabas.cli.kafka_tools kafka-topics --list ...`.
 
-Each program is a function of its arguments. Some of them use the client, and print what Kafka's program prints, because
-scripts read it. The others return the arguments of the `barnabas` command that does the same.
+Each program is a function that takes its arguments. Some use the client and print the same output as Kafka's program,
+because scripts read it. The others return the arguments of the `barnabas` command that does the same.
 """
 
 from __future__ import annotations
@@ -31,11 +31,11 @@ PROGRAMS: Final[Mapping[str, tuple[str, str]]] = {
     "kafka-storage": ("translated", "storage"),
     "kafka-topics": ("topics", "topics"),
 }
-"""The module and function of each."""
+"""The module and function of each program."""
 
 
 def main(arguments: Sequence[str] | None = None) -> NoReturn:
-    """Run a program (default: the process's arguments), and end the process."""
+    """Run a program (default: the process's arguments), and exit."""
     name, *rest = sys.argv[1:] if arguments is None else arguments
     run_to_end(name, partial(_run, name.removesuffix(".sh"), rest))
 

@@ -1,5 +1,5 @@
-"""`kafka-configs`: settings of topics, brokers and groups, and levels of loggers. `client_configs` has those of users,
-clients and addresses.
+"""`kafka-configs`: settings of topics, brokers and groups, and logger levels. `client_configs` handles users, clients
+and addresses.
 """
 
 from __future__ import annotations
@@ -75,12 +75,12 @@ def _named(kind: str, name: str) -> tuple[str, str]:
 
 
 def _entities(found: Namespace) -> dict[str, str | None]:
-    """The name of each kind. An empty name stands for the defaults, and None for all that have settings."""
+    """The entity name for each type. An empty name means the defaults; None means every entity with settings."""
     types, names = found.entity_type, found.entity_name
     entities = {**dict(found.short), **dict(zip_longest(types, names))}
     of_clients = entities.keys() <= CLIENT_KINDS.keys()
     if len(names) > len(types) or not entities or (found.action == "alter" and None in entities.values()):
-        raise UsageError("name what the settings are of, as in --entity-type topics --entity-name orders")
+        raise UsageError("name an entity, as in --entity-type topics --entity-name orders")
     if len(entities) > 1 and entities.keys() != {"users", "clients"}:
         raise UsageError("only a user and a client can be named together")
     if not of_clients and not all(entities.values()) and entities != {"brokers": ""}:
@@ -89,7 +89,7 @@ def _entities(found: Namespace) -> dict[str, str | None]:
 
 
 def _added(text: str) -> Iterator[tuple[str, str]]:
-    """`a=1,b=[2,3]`: brackets hold a value with commas together."""
+    """`a=1,b=[2,3]`: brackets enclose a value that contains commas."""
     for pair in filter(None, re.split(_OUTSIDE_BRACKETS, text)):
         name, equals, value = pair.partition("=")
         if not equals:
@@ -108,7 +108,7 @@ async def _describe(kind: str, name: str, every: bool, admin: Admin) -> None:
 
 
 def line(value: ConfigValue) -> str:
-    """A setting. Kafka's program also names the values that this one hides."""
+    """A line for one setting. Kafka's program also lists the values that this one overrides."""
     text = "null" if value.value is None else value.value
     source = _SOURCES.get(value.source, "UNKNOWN")
     synonyms = f"{{{source}:{value.name}={text}}}"

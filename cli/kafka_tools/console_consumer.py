@@ -21,7 +21,7 @@ from barnabas.client.fetching import ConsumerRecord
 
 _ENDS: Final = ("earliest", "latest")
 _MOST: Final = 500
-"""Records that are printed at once."""
+"""The maximum number of records that are printed at once."""
 _COLUMNS: Final = ("print.timestamp", "print.partition", "print.offset", "print.headers", "print.key", "print.value")
 _TEXTS: Final[Mapping[str, str]] = {
     "key.separator": "\t",
@@ -57,7 +57,7 @@ def console_consumer(arguments: Sequence[str]) -> None:
 
 
 def _settings(found: Namespace) -> dict[str, Any]:
-    """The consumer's."""
+    """The consumer's settings."""
     given = parse_pairs(found.command_property, "--command-property")
     group = found.group or given.pop("group.id", None)
     start = "earliest" if found.from_beginning else given.pop("auto.offset.reset", "latest")
@@ -70,7 +70,7 @@ def _settings(found: Namespace) -> dict[str, Any]:
     settings["topics"] = found.topic if found.include is None else topic_pattern(found.include, "--include")
     if group:
         return {**settings, "group": group}
-    # As with Kafka's program, a group that nobody else is in, and that leaves no offsets behind.
+    # Like Kafka's program, use a private group that commits no offsets.
     own = f"console-consumer-{os.getpid()}"
     return {**settings, "group": own, "group_protocol": "consumer", "enable_auto_commit": False}
 
@@ -102,7 +102,7 @@ def _start(found: Namespace) -> Any:
 
 
 class Printer:
-    """Makes lines of records, as the properties of Kafka's formatter say."""
+    """Formats records as lines, following the properties of Kafka's formatter."""
 
     def __init__(self, properties: Mapping[str, str]) -> None:
         if unknown := [name for name in properties if name not in (*_COLUMNS, *_TEXTS)]:

@@ -73,7 +73,7 @@ async def _describe(found: Namespace, admin: Admin) -> None:
 
 
 def _warn(group: GroupDescription) -> None:
-    """As Kafka's program does on standard error."""
+    """Print the same warnings on standard error as Kafka's program."""
     if group.state == "Empty":
         print(f"\nConsumer group '{group.group}' has no active members.", file=sys.stderr)
     elif group.state != "Stable":

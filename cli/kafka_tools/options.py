@@ -25,13 +25,13 @@ class Options(ArgumentParser):
         self.add_argument("--version", action="version", version=f"barnabas {barnabas.__version__}")
 
     def connecting(self, *, servers: Sequence[str] = (), config: Sequence[str] = ()) -> None:
-        """The options that name the cluster, also by other names that Kafka's program has for them."""
+        """Add the options that name the cluster, including their aliases in Kafka's program."""
         names = ("--bootstrap-server", "--bootstrap-servers", *servers)
         self.add_argument(*names, dest="bootstrap", required=True, metavar="HOST:PORT,...")
         self.add_argument("--command-config", *config, dest="command_config", type=Path, metavar="FILE")
 
     def actions(self, *names: str) -> None:
-        """Flags of which one must be given: `action` is its name."""
+        """Add flags of which exactly one is required. Its name is stored as `action`."""
         group = self.add_mutually_exclusive_group(required=True)
         for name in names:
             group.add_argument(name, dest="action", action="store_const", const=name.removeprefix("--"))
@@ -41,7 +41,7 @@ class Options(ArgumentParser):
             self.add_argument(name, action="store_true")
 
     def values(self, *names: str) -> None:
-        """Options with a text."""
+        """Add options that take a value."""
         for name in names:
             self.add_argument(name, metavar="VALUE")
 
@@ -50,16 +50,16 @@ class Options(ArgumentParser):
             self.add_argument(name, type=int, metavar="NUMBER")
 
     def lists(self, *names: str) -> None:
-        """Options that may be repeated. All of these names mean the same."""
+        """Add an option that may be repeated. All these names are aliases."""
         self.add_argument(*names, action="append", default=[], metavar="VALUE")
 
     def ignored(self, *names: str) -> None:
-        """Options that only tune Kafka's client."""
+        """Add options that only tune Kafka's client, and are ignored here."""
         for name in names:
             self.add_argument(name, metavar="VALUE", help="has no effect here")
 
     def error(self, message: str) -> NoReturn:
-        """As argparse calls it for wrong usage."""
+        """argparse calls this for wrong usage."""
         raise UsageError(f"{message}; --help shows what works here")
 
 
@@ -69,13 +69,13 @@ def access_of(found: Namespace) -> Access:
 
 
 def access_words(found: Namespace) -> list[str]:
-    """The same as options of `barnabas` commands."""
+    """The same, as options for a `barnabas` command."""
     config = [] if found.command_config is None else ["--command-config", str(found.command_config)]
     return ["--bootstrap", found.bootstrap, *config]
 
 
 def option_words(found: Namespace, *names: str) -> list[str]:
-    """Those of these options that were given, as they were. `barnabas` knows them by the same names."""
+    """The options among these that were given, unchanged. `barnabas` uses the same names for them."""
     words: list[str] = []
     for name in names:
         value = getattr(found, name.removeprefix("--").replace("-", "_"))
@@ -87,7 +87,7 @@ def option_words(found: Namespace, *names: str) -> list[str]:
 
 
 def topic_pattern(text: str | None, option: str = "--topic") -> re.Pattern[str]:
-    """The topics that an option means: a regular expression, or several with commas between them. Without one, all."""
+    """The pattern for a topic option: regular expressions separated by commas. Without one, all topics match."""
     try:
         return re.compile(".*" if text is None else text.replace(",", "|"))
     except re.error as error:
@@ -95,9 +95,9 @@ def topic_pattern(text: str | None, option: str = "--topic") -> re.Pattern[str]:
 
 
 def good(answers: Mapping[K, V | BrokerError | ClientError]) -> dict[K, V]:
-    """The answers, if all are good. Otherwise raises the first error.
+    """Return the answers, or raise the first error among them.
 
-    Both kinds of errors are named for pyright: it would take the narrower one for a good answer.
+    The signature names both error types, because pyright would otherwise treat the narrower one as an answer.
     """
     found: dict[K, V] = {}
     for key, answer in answers.items():

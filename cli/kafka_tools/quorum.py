@@ -1,6 +1,4 @@
-"""`kafka-metadata-quorum`: the controllers, and the nodes that follow them. It also gives controllers their vote, and
-takes it away.
-"""
+"""`kafka-metadata-quorum`: shows the controllers and the nodes that follow them, and adds and removes voters."""
 
 from __future__ import annotations
 
@@ -80,7 +78,7 @@ def _described(found: Namespace) -> list[str]:
 
 
 def _add(found: Namespace) -> str:
-    """The controller's own file and directory say who it is."""
+    """The controller's identity comes from its own properties file and directory."""
     file: Path = found.command_config
     properties = [entry for entry in read_properties(file)[0] if entry.name in _OF_CONTROLLER]
     settings = Settings(Given(entry.name, entry.value, f"{file}:{entry.line}") for entry in properties)
@@ -115,7 +113,7 @@ def _remove(found: Namespace) -> Iterator[str]:
 
 
 def status(cluster_id: str, quorum: QuorumDescription) -> list[str]:
-    """Each fact in a line."""
+    """A line for each fact."""
     leader = _leader(quorum)
     last = min(quorum.voters, key=lambda voter: voter.log_end_offset)
     late_ms = leader.last_caught_up_ms - last.last_caught_up_ms if last.last_caught_up_ms >= 0 else -1

@@ -42,7 +42,7 @@ def topics(arguments: Sequence[str]) -> None:
 
 
 async def _names(found: Namespace, admin: Admin) -> list[str]:
-    """The topics that `--topic` means. CommandError if it means none."""
+    """The topics that `--topic` matches. Raises CommandError if it matches no topic."""
     pattern = topic_pattern(found.topic)
     known = [topic.name for topic in await admin.list_topics() if not (found.exclude_internal and topic.internal)]
     names = sorted(filter(pattern.fullmatch, known))
@@ -116,7 +116,7 @@ class Topic:
 
     @property
     def line(self) -> str:
-        """About the topic."""
+        """The summary line for the topic."""
         factor = self._factor(min(self.partitions))
         return (
             f"Topic: {self.description.name}\tTopicId: {self.description.topic_id}"
@@ -124,7 +124,7 @@ class Topic:
         )
 
     def partition_lines(self, filters: Sequence[str] = (), live: Iterable[int] = ()) -> Iterator[str]:
-        """About each partition that one of the filters lets through. `live` are the brokers that are not fenced."""
+        """A line for each partition that matches one of the filters. `live` has the brokers that are not fenced."""
         for index, partition in sorted(self.partitions.items()):
             if not filters or any(self._matches(each, index, set(live)) for each in filters):
                 leader = "none" if partition.leader == NO_LEADER else partition.leader
@@ -148,7 +148,7 @@ class Topic:
                 return len(partition.isr) == least
 
     def _factor(self, index: int) -> int:
-        """The number of replicas, without those that only a move has added."""
+        """The number of replicas, not counting those that a reassignment is adding."""
         move = self.moving.get((self.description.name, index))
         return len(self.partitions[index].replicas) - (0 if move is None else len(move.adding))
 

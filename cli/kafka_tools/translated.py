@@ -1,4 +1,4 @@
-"""The programs that are other words for `barnabas` commands: producer, storage, start of a node, reassignments."""
+"""The programs that translate to `barnabas` commands: the producer, storage, server start, and reassignments."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def console_producer(arguments: Sequence[str]) -> list[str]:
 
 
 def _reading(properties: dict[str, str]) -> Iterator[str]:
-    """How lines become records."""
+    """The options that say how lines become records."""
     separator = properties.pop("key.separator", "\t")
     if properties.pop("parse.key", "false").lower() == "true":
         yield f"--key-separator={separator}"
@@ -53,7 +53,7 @@ def _reading(properties: dict[str, str]) -> Iterator[str]:
 
 def storage(arguments: Sequence[str]) -> list[str]:
     """`kafka-storage`."""
-    options = Options("kafka-storage", "Format the directories of a node, or make up an id.")
+    options = Options("kafka-storage", "Format the directories of a node, or generate a cluster id.")
     options.add_argument("action", choices=("format", "random-uuid"))
     options.add_argument("--config", "-c", metavar="FILE")
     options.add_argument("--cluster-id", "-t", metavar="ID")

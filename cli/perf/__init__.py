@@ -1,5 +1,5 @@
-"""`barnabas perf`: how fast a cluster is with the trio client, which does all the work in this one process.
+"""`barnabas perf`: measures a cluster's speed with the trio client, which does all the work in this one process.
 
-`measures` counts and times (pure), `loads` produce and consume, `view` shows, `command` has the options. Imported by
-`cli.main` alone, and there only when it is asked for.
+`measures` counts and times (pure). `loads` produces and consumes, `view` prints the results, and `command` has the
+options. Only `cli.main` imports this package, and only on demand.
 """

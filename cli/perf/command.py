@@ -25,9 +25,9 @@ from barnabas.client.producer import Producer
 app = noun("Measure how fast a cluster is: rates and latencies.")
 
 Topic = Annotated[str, typer.Argument(metavar="TOPIC", show_default=False)]
-Records = Annotated[int, typer.Option(min=1, metavar="NUMBER", help="How many.")]
+Records = Annotated[int, typer.Option(min=1, metavar="NUMBER", help="Number of records.")]
 RecordSize = Annotated[str, typer.Option(metavar="BYTES", help="Size of each value: 100, 1kB, 1MiB.")]
-Rate = Annotated[float, typer.Option(min=0, metavar="RECORDS", help="Records a second. 0: as fast as possible.")]
+Rate = Annotated[float, typer.Option(min=0, metavar="RECORDS", help="Records per second. 0: as fast as possible.")]
 AcksChoice = Annotated[
     AcksOption, typer.Option("--acks", help="Replicas that must have a record before it is acknowledged.")
 ]
@@ -35,7 +35,7 @@ Linger = Annotated[
     float, typer.Option(min=0, metavar="MS", help="Time to wait for more records before a batch is sent.")
 ]
 BatchSize = Annotated[str, typer.Option(metavar="BYTES", help="Size of a batch before compression.")]
-Compression = Annotated[CompressionOption, typer.Option(help="Of batches.")]
+Compression = Annotated[CompressionOption, typer.Option(help="Compression type for batches.")]
 
 
 @app.command()
@@ -79,7 +79,7 @@ def consume(
     *,
     access: Access,
 ) -> None:
-    """Read records from the beginning, so many or all there are, and time the waiting for each batch."""
+    """Read up to --records records from the beginning, and time the wait for each batch."""
     plan = Plan(topic, records, rate=rate)
 
     async def load(cluster: Cluster, progress: Progress) -> Measured:
@@ -102,7 +102,7 @@ def end_to_end(
     *,
     access: Access,
 ) -> None:
-    """Write records at a steady pace, and time each until a consumer that waits for it has it."""
+    """Write records at a steady pace, and time each until a waiting consumer receives it."""
     plan = Plan(topic, records, parse_bytes(record_size, "--record-size"), rate)
 
     async def load(cluster: Cluster, progress: Progress) -> Measured:
@@ -114,7 +114,7 @@ def end_to_end(
                 compression=compression.value,
                 delivery_timeout=access.timeout,
             ) as producer,
-            # A cluster of its own: on a shared connection acknowledgements would wait for fetches to be answered.
+            # Use separate connections. On a shared connection, acknowledgements would queue behind waiting fetches.
             Consumer(
                 access.bootstrap, client_id=access.client_id, request_timeout=access.timeout, **access.security
             ) as consumer,
@@ -128,7 +128,7 @@ def end_to_end(
 def transactions(
     topic: Topic,
     records: Records = 10_000,
-    transaction_size: Annotated[int, typer.Option(min=1, metavar="RECORDS", help="In each transaction.")] = 100,
+    transaction_size: Annotated[int, typer.Option(min=1, metavar="RECORDS", help="Records in each transaction.")] = 100,
     record_size: RecordSize = "1kB",
     rate: Rate = 0.0,
     linger: Linger = 0.0,

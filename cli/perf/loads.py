@@ -1,8 +1,8 @@
 """The loads: producing, consuming, both at once, and transactions. Each returns what it measured.
 
-A record's time is from sending to acknowledgement. The records of one partition are acknowledged in order, so one task
-for each partition waits for them. So a slow partition does not add to the times of others. The number of open records
-is limited, because otherwise the times would be those of a queue in this process.
+A record's latency runs from sending to acknowledgement. The records of a partition are acknowledged in order, so each
+partition has one task that waits for them. A slow partition therefore does not add to the latencies of others. The
+number of records in flight is limited, because otherwise the latencies would measure a queue in this process.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from barnabas.client.producer import Producer, Receipt
 from barnabas.protocol.dataclass import dataclass
 
 _VALUES_BYTES: Final = 4 << 20
-"""Different values are made up to so many bytes; then they come again."""
+"""Distinct values are generated up to this many bytes in total. After that they repeat."""
 _RECORDS_BETWEEN_CHECKPOINTS: Final = 32
 _MARK_BYTES: Final = 8
 
@@ -49,7 +49,7 @@ def make_values(record_bytes: int, seed: int = 1) -> Sequence[bytes]:
 
 
 class Window:
-    """How much may be under way; who would exceed it waits."""
+    """Limits the amount in flight. A caller that would exceed the limit waits."""
 
     def __init__(self, limit: int) -> None:
         self._limit: Final = limit
@@ -57,19 +57,19 @@ class Window:
         self._freed = trio.lowlevel.ParkingLot()
 
     async def take(self, amount: int) -> None:
-        """Wait until there is room; what is larger than the limit goes alone."""
+        """Wait until there is room. An amount above the limit is admitted when nothing else is in flight."""
         while self._used and self._used + amount > self._limit:
             await self._freed.park()
         self._used += amount
 
     def give_back(self, amount: int) -> None:
-        """It is done."""
+        """Release an amount that is no longer in flight."""
         self._used -= amount
         self._freed.unpark()
 
 
 async def produce(producer: Producer[Any, Any], plan: Plan, batch_bytes: int, progress: Progress) -> Measured:
-    """Send all, a batch's worth to each partition in turn. ClientError of the first record that is not written."""
+    """Send all records, a batch's worth to each partition in turn. Raises ClientError at the first failure."""
     partitions = sorted((await find_topic(producer.cluster, plan.topic)).partitions)
     values = make_values(plan.record_bytes)
     measured, window = Measured(), Window(plan.under_way_bytes)
@@ -116,7 +116,9 @@ def _finish(measured: Measured, records: int, plan: Plan, began: float) -> None:
 
 
 async def consume(consumer: Consumer[Any, Any], plan: Plan, patience: float, progress: Progress) -> Measured:
-    """Read so many records from the beginning, or all there are. CommandError if none comes for `patience` seconds."""
+    """Read the planned number of records from the beginning, or all of them. Raises CommandError if no record arrives
+    for `patience` seconds.
+    """
     partitions = (await find_topic(consumer.cluster, plan.topic)).partitions
     await consumer.assign({(plan.topic, number): "earliest" for number in partitions}, stop_at_end=True)
     measured = Measured()
@@ -144,9 +146,9 @@ async def consume(consumer: Consumer[Any, Any], plan: Plan, patience: float, pro
 async def end_to_end(
     producer: Producer[Any, Any], consumer: Consumer[Any, Any], plan: Plan, patience: float, progress: Progress
 ) -> Measured:
-    """Send at a steady pace, and time each record from its sending until a consumer that waits for it has it.
+    """Send at a steady pace, and time each record until a waiting consumer receives it.
 
-    Records of others in the topic are read over. CommandError if a record does not come within `patience` seconds.
+    Other producers' records are skipped. Raises CommandError if a record does not arrive within `patience` seconds.
     """
     partitions = sorted((await find_topic(producer.cluster, plan.topic)).partitions)
     await consumer.assign({(plan.topic, number): "latest" for number in partitions})
@@ -189,7 +191,7 @@ async def end_to_end(
 
 
 async def transactions(producer: Producer[Any, Any], plan: Plan, a_transaction: int, progress: Progress) -> Measured:
-    """Send in transactions of so many records, one after another, and time each commit. ClientError."""
+    """Send transactions of `a_transaction` records, one after another, and time each commit. Raises ClientError."""
     await find_topic(producer.cluster, plan.topic)
     values = make_values(plan.record_bytes)
     measured = Measured(transactions=0)

@@ -1,8 +1,8 @@
-"""Times of many events in little memory, and when the next event is due. Pure.
+"""Records the durations of many events in little memory, and paces events. Pure.
 
-Times are counted in buckets that grow with them: each is 1/64 of the power of two that it lies in, so a percentile is
-at most 1.6 % too large, whatever it is, and a run of hours needs no more memory than one of seconds. Bars of a
-histogram take an event for as much smaller, so that one of exactly a bound is below it.
+Durations are counted in buckets whose width is 1/64 of the power of two they fall in. Any percentile is therefore at
+most 1.6 % too high, and a run of hours needs no more memory than a run of seconds. The histogram uses each bucket's
+lower edge, so an event that takes exactly a bar's upper bound falls in that bar.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class Times:
         self.max = 0.0
 
     def add(self, seconds: float) -> None:
-        """One more event took so long."""
+        """Record one event that took this many seconds."""
         self._counts[_bucket(seconds)] += 1
         self.count += 1
         self._sum += seconds
@@ -43,7 +43,7 @@ class Times:
         return self._sum / self.count if self.count else 0.0
 
     def percentile(self, percent: float) -> float:
-        """The time within which that part of the events was done; 0 without events."""
+        """The time within which this percentage of the events finished. 0 without events."""
         wanted, seen = math.ceil(self.count * percent / 100), 0
         for bucket in sorted(self._counts):
             seen += self._counts[bucket]
@@ -52,7 +52,7 @@ class Times:
         return self.max
 
     def histogram(self) -> list[tuple[float, int]]:
-        """(upper bound in ms, events) for the bounds 0.01, 0.02, 0.05, 0.1, ... that events lie between."""
+        """(upper bound in ms, events) for the bounds 0.01, 0.02, 0.05, 0.1, ..., from fastest event to slowest."""
         bars: dict[float, int] = {}
         for bucket, count in self._counts.items():
             bound = _bound(_lower(bucket) * 1000)
@@ -84,7 +84,7 @@ def _bounds() -> Iterator[float]:
 
 
 def _bound(ms: float) -> float:
-    """The least bound that is not below; beyond the last one (50,000 s) it is that."""
+    """The smallest bound that is at least `ms`, or the last bound (50,000 s) for anything larger."""
     bound = _FIRST_MS
     for bound in _bounds():
         if ms <= bound:
@@ -100,7 +100,7 @@ class Pace:
     start: float
 
     def due(self, number: int) -> float:
-        """When event `number`, from 0 on, may happen."""
+        """The time at which event `number` (counted from 0) is due."""
         return self.start + number / self.rate if self.rate else self.start
 
 
@@ -113,15 +113,15 @@ class Measured:
     """The bytes of keys and values."""
     seconds: float = 0.0
     times: dict[str, Times] = field(default_factory=dict)
-    """By what is timed; the first is what the histogram shows."""
+    """The durations, by the name of the step that was timed. The histogram shows the first."""
     transactions: int | None = None
 
     def timed(self, name: str) -> Times:
-        """The times of this name."""
+        """The durations with this name."""
         return self.times.setdefault(name, Times())
 
     def rate(self, amount: int) -> float:
-        """So much in all, a second."""
+        """Convert a total amount to a rate per second."""
         return amount / self.seconds if self.seconds > 0 else 0.0
 
 

@@ -14,7 +14,7 @@ _BAR: Final = 24
 
 
 def show(load: str, plan: Plan, measured: Measured, *, as_json: bool) -> None:
-    """Rates, times, and how these are spread."""
+    """Print the rates, the latencies, and their distribution."""
     if as_json:
         show_json(_json(load, plan, measured))
         return

@@ -1,1 +1,1 @@
-"""`barnabas reassign`: partitions move to other brokers."""
+"""`barnabas reassign`: moves partitions to other brokers."""

@@ -36,30 +36,38 @@ from barnabas.client.offsets import Place
 
 app = noun("Move partitions to other brokers, with the plans of kafka-reassign-partitions.")
 
-PlanFile = Annotated[Path, typer.Argument(metavar="PLAN", show_default=False, help="A plan in Kafka's JSON.")]
-Additional = Annotated[bool, typer.Option("--additional", help="Also if other partitions are moving.")]
+PlanFile = Annotated[Path, typer.Argument(metavar="PLAN", show_default=False, help="A plan in Kafka's JSON format.")]
+Additional = Annotated[bool, typer.Option("--additional", help="Start even if other partitions are moving.")]
 KeepFactor = Annotated[
     bool, typer.Option("--disallow-replication-factor-change", help="Refuse to change the number of replicas.")
 ]
 Throttle = Annotated[
     str | None,
-    typer.Option("--throttle", metavar="RATE", help="Bytes a second that moves may take of each broker, as 10MB."),
+    typer.Option(
+        "--throttle", metavar="RATE", help="Limit moves to this many bytes per second on each broker, such as 10MB."
+    ),
 ]
 KeepThrottles = Annotated[bool, typer.Option("--preserve-throttles", help="Do not remove the limits of --throttle.")]
-Wait = Annotated[bool, typer.Option("--wait", help="Return when all has moved, and remove the limits then.")]
+Wait = Annotated[bool, typer.Option("--wait", help="Wait until all moves are done, and then remove the throttles.")]
 
 
 @app.command()
 def generate(
-    brokers: Annotated[str, typer.Option("--brokers", metavar="ID,...", help="Who is to have the partitions.")],
+    brokers: Annotated[
+        str, typer.Option("--brokers", metavar="ID,...", help="The brokers to place the partitions on.")
+    ],
     topic: Annotated[list[str] | None, typer.Option("--topic", help="Can be repeated. Default: all topics.")] = None,
     topics_file: Annotated[
-        Path | None, typer.Option("--topics-file", metavar="FILE", help="Topics in Kafka's JSON.", show_default=False)
+        Path | None,
+        typer.Option(
+            "--topics-file", metavar="FILE", help="A list of topics in Kafka's JSON format.", show_default=False
+        ),
     ] = None,
     replication_factor: Annotated[
-        int | None, typer.Option("--replication-factor", min=1, help="Another number of replicas.", show_default=False)
+        int | None,
+        typer.Option("--replication-factor", min=1, help="Change the number of replicas to this.", show_default=False),
     ] = None,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the present plan as well.")] = False,
+    as_json: Annotated[bool, typer.Option("--json", help="Print the current assignment as well.")] = False,
     *,
     access: Access,
 ) -> None:
@@ -95,14 +103,14 @@ def execute(
     keep_factor: KeepFactor = False,
     save_current: Annotated[
         Path | None,
-        typer.Option("--save-current", metavar="FILE", help="Write a plan that leads back.", show_default=False),
+        typer.Option("--save-current", metavar="FILE", help="Write a plan that undoes the moves.", show_default=False),
     ] = None,
     wait: Wait = False,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
-    """Begin to move partitions. `verify` tells how far they have come, and removes the limits when all is done."""
+    """Start to move partitions. `verify` shows the progress, and removes the throttles when all moves are done."""
     target, paths = read_plan_with_directories(plan_file)
     rate = None if throttle is None else parse_bytes(throttle, "--throttle")
 
@@ -139,7 +147,7 @@ def execute(
 @app.command()
 def verify(
     plan_file: Annotated[
-        Path | None, typer.Argument(metavar="PLAN", show_default=False, help="Default: all that is moving.")
+        Path | None, typer.Argument(metavar="PLAN", show_default=False, help="Default: all moving partitions.")
     ] = None,
     preserve_throttles: KeepThrottles = False,
     wait: Wait = False,
@@ -147,7 +155,7 @@ def verify(
     *,
     access: Access,
 ) -> None:
-    """Show how far a plan has come. Exits with 1 if a partition is neither where the plan wants it nor on its way."""
+    """Show the progress of a plan. Exits with 1 if a partition is neither where the plan puts it nor moving there."""
     plan, paths = ({}, {}) if plan_file is None else read_plan_with_directories(plan_file)
 
     async def check(admin: Admin) -> tuple[Plan, Movements, dict[Place, tuple[int, ...]], dict[Place, bool], bool]:
@@ -199,14 +207,15 @@ def verify(
 @app.command()
 def cancel(
     plan_file: Annotated[
-        Path | None, typer.Argument(metavar="PLAN", show_default=False, help="Only its partitions. Default: all.")
+        Path | None,
+        typer.Argument(metavar="PLAN", show_default=False, help="Only this plan's partitions. Default: all."),
     ] = None,
     preserve_throttles: KeepThrottles = False,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
-    """Take back moves that are under way: the partitions stay where they were."""
+    """Cancel moves that are in progress. The partitions stay where they were."""
     wanted = None if plan_file is None else read_plan(plan_file)
 
     async def stop(admin: Admin) -> dict[Place, BrokerError | None]:
@@ -229,7 +238,7 @@ def cancel(
 
 @app.command("list")
 def list_moves(as_json: AsJson = False, *, access: Access) -> None:
-    """Show the partitions that are moving, with the bytes that are copied and the time left."""
+    """Show the partitions that are moving, with the bytes copied so far and the time left."""
     moving = with_admin(access, look_twice)
     if as_json:
         partitions = [{**_place_facts(place), **_movement_facts(each)} for place, each in moving.partitions.items()]
@@ -252,7 +261,7 @@ def list_moves(as_json: AsJson = False, *, access: Access) -> None:
     say(_progress_text(moving))
 
 
-# What the commands share
+# Shared by the commands
 
 
 async def _partitions_of(admin: Admin, names: Iterable[str]) -> dict[Place, tuple[int, ...]]:
@@ -273,7 +282,7 @@ async def _partitions_of(admin: Admin, names: Iterable[str]) -> dict[Place, tupl
 
 
 async def _check(admin: Admin, target: Plan, paths: directories.Directories) -> dict[Place, tuple[int, ...]]:
-    """Where the partitions are now. CommandError where the plan cannot be carried out; warns of lost racks."""
+    """Return the current replicas, and warn about lost racks. Raises CommandError if the plan is impossible."""
     brokers = {each.node.id: each.node.rack for each in (await admin.describe_cluster()).brokers}
     topics = await admin.describe_topics(sorted({topic for topic, _ in target}))
     counts = {name: len(found.partitions) for name, found in topics.items() if not isinstance(found, BrokerError)}

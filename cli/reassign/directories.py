@@ -1,4 +1,4 @@
-"""The log directories that a plan names for its replicas (KIP-113): whether they exist, and moving there.
+"""Checks the log directories that a plan names for its replicas (KIP-113), and moves the replicas there.
 
 A broker that does not have a replica yet remembers the directory, and creates the replica there.
 """
@@ -13,11 +13,11 @@ from barnabas.client.offsets import Place
 from barnabas.protocol.errors import ErrorCode
 
 Directories = Mapping[int, Mapping[Place, str]]
-"""By broker, the path for each replica that is to be in a certain one."""
+"""For each broker, the path of each replica that must be in a particular directory."""
 
 
 def only(wanted: Directories, chosen: Callable[[Place, int], bool]) -> Directories:
-    """Those of the replicas, given by partition and broker, that are chosen."""
+    """Keep only the entries for the chosen pairs of partition and broker."""
     found = {
         broker: {place: path for place, path in paths.items() if chosen(place, broker)}
         for broker, paths in wanted.items()
@@ -45,7 +45,7 @@ def _problems(broker: int, disks: BrokerDisks | ClientError, wanted: Mapping[Pla
 
 
 async def send_there(admin: Admin, wanted: Directories) -> dict[Place, BrokerError]:
-    """Have the replicas lie in these directories. Returns what keeps some of them from going there."""
+    """Move the replicas to these directories. Returns the errors of the partitions that cannot move."""
     refused: dict[Place, BrokerError] = {}
     for broker, paths in wanted.items():
         for place, error in (await admin.move_replicas(broker, paths)).items():
@@ -55,7 +55,7 @@ async def send_there(admin: Admin, wanted: Directories) -> dict[Place, BrokerErr
 
 
 async def not_there(admin: Admin, wanted: Directories) -> dict[Place, bool]:
-    """The partitions with a replica that is not in its directory; whether all of these are on their way."""
+    """The partitions with a replica outside its planned directory. True means that all are moving there."""
     found: dict[Place, bool] = {}
     for broker, disks in (await admin.describe_log_dirs(wanted)).items():
         directories = [] if isinstance(disks, ClientError) else disks.log_directories

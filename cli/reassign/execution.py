@@ -1,4 +1,4 @@
-"""Carries out a plan: sets the limits, begins the moves, waits until they are done, removes the limits."""
+"""Carries out a plan: sets the throttles, starts the moves, waits for them, and removes the throttles."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ async def begin(
     keep_factor: bool = False,
     paths: Directories = _ANY_DIRECTORY,
 ) -> dict[Place, BrokerError | None]:
-    """Begin the moves, with a limit of `rate` bytes a second for each broker. Each partition may be refused."""
+    """Start the moves, throttled to `rate` bytes per second on each broker. Any partition may be refused."""
     if rate is not None:
         await throttles.limit(admin, target, current, ongoing, rate)
     await directories.send_there(admin, directories.only(paths, lambda place, broker: broker not in current[place]))
@@ -44,7 +44,7 @@ async def begin(
 
 
 async def finish(admin: Admin, places: Iterable[Place], *, limited: bool, paths: Directories = _ANY_DIRECTORY) -> None:
-    """Wait until none of these moves any more, and remove the limits if there are any."""
+    """Wait until these partitions have stopped moving, and then remove any throttles."""
     wanted = set(places)
     if not wanted:
         return
@@ -59,8 +59,8 @@ async def finish(admin: Admin, places: Iterable[Place], *, limited: bool, paths:
 
 
 async def until_done(admin: Admin, places: Iterable[Place], paths: Directories = _ANY_DIRECTORY) -> None:
-    """Return when none of these moves any more, and no replica is on its way to one of these directories. Show how far
-    the partitions have come meanwhile.
+    """Wait until these partitions have stopped moving, and no replica is moving to one of these directories. Shows the
+    progress while it waits.
     """
     wanted = set(places)
     found = await look(admin)

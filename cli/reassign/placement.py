@@ -18,7 +18,8 @@ _NONE: Final = Tolerance(leaders=0, replicas=0)
 
 
 def proposed(current: Plan, racks: Mapping[int, str | None], factor: int | None = None) -> dict[Place, tuple[int, ...]]:
-    """The replicas of each partition on these brokers; `factor`: how many, None for as many as there are.
+    """The proposed replicas of each partition on these brokers. `factor` is their number, or None to keep the current
+    number.
 
     There must be enough brokers.
     """
@@ -29,8 +30,8 @@ def proposed(current: Plan, racks: Mapping[int, str | None], factor: int | None 
 
 
 def _resized(replicas: Sequence[int], racks: Mapping[int, str | None], factor: int) -> Iterator[int]:
-    """So many replicas: of too many those on wanted brokers, in different racks if possible; missing ones on brokers
-    with numbers below 0.
+    """Yield `factor` replicas. If there are too many, prefer those on wanted brokers and in different racks. Missing
+    replicas get negative broker ids.
     """
     left, taken = list(replicas), set[str | None]()
     for _ in range(min(factor, len(replicas))):

@@ -1,11 +1,11 @@
-"""Plans in the JSON of `kafka-reassign-partitions`: which brokers are to have each partition.
+"""Plans in the JSON format of `kafka-reassign-partitions`, which lists the brokers for each partition.
 
     {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2, 3]}]}
 
 An entry may also name a log directory for each replica: "log_dirs": ["/data/second", "any", "any"].
 
-Another form names only topics, for which a plan is to be made: {"version": 1, "topics": [{"topic": "orders"}]}. People
-edit these files, so comments (//, /* */, #) and commas before a closing bracket are skipped, as are byte order marks.
+Another form names only topics, as input for a new plan: {"version": 1, "topics": [{"topic": "orders"}]}. People edit
+these files, so comments (//, /* */, #) and commas before a closing bracket are skipped, as are byte order marks.
 """
 
 from __future__ import annotations
@@ -117,7 +117,7 @@ def _document(path: Path) -> dict[str, Any]:
 
 
 def _blank(found: re.Match[str]) -> str:
-    """The same length and lines, so that errors name the right place."""
+    """Blank out a match, but keep its length and line breaks so that errors report the right position."""
     if found["comment"] is None and found["comma"] is None:
         return found[0]
     return re.sub(r"[^\n]", " ", found[0])
@@ -160,7 +160,9 @@ def _read_entry(entry: Any, number: int) -> tuple[Place, tuple[int, ...], str | 
 
 
 def problems_of(plan: Plan, partitions: Mapping[str, int], brokers: Mapping[int, str | None]) -> Iterator[str]:
-    """Why the cluster cannot carry the plan out. `partitions` counts those of each topic; `brokers`: id and rack."""
+    """Why the cluster cannot carry the plan out. `partitions` has each topic's partition count, and `brokers` has each
+    broker's rack.
+    """
     for place, replicas in sorted(plan.items()):
         topic, index = place
         if topic not in partitions:

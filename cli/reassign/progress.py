@@ -1,4 +1,4 @@
-"""How far moves have come: what each new replica has of its leader's log, and how long the rest will take."""
+"""The progress of moves: how much of its leader's log each new replica has, and how long the rest will take."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ Sizes = Mapping[tuple[int, Place], int]
 
 @dataclass(frozen=True, slots=True)
 class Movement:
-    """One partition on its way: the bytes that its new replicas have, and will have."""
+    """One moving partition: the bytes that its new replicas have now, and will have at the end."""
 
     replicas: tuple[int, ...]
     adding: tuple[int, ...]
@@ -31,7 +31,7 @@ class Movement:
 
 @dataclass(frozen=True, slots=True)
 class Movements:
-    """All partitions on their way; `seconds_left` is None while nothing can be said."""
+    """All moving partitions. `seconds_left` is None until it can be estimated."""
 
     partitions: Mapping[Place, Movement] = field(default_factory=dict)
     seconds_left: float | None = None
@@ -46,7 +46,7 @@ class Movements:
 
 
 async def look(admin: Admin, before: tuple[float, Movements] | None = None) -> tuple[float, Movements]:
-    """The replicas that move at a moment. Two such looks give the speed, and so the time left."""
+    """Sample the moving replicas. Two samples give the speed, and from that the time left."""
     ongoing = await admin.list_partition_reassignments()
     now = trio.current_time()
     if not ongoing:
@@ -69,7 +69,7 @@ async def look(admin: Admin, before: tuple[float, Movements] | None = None) -> t
 
 
 async def look_twice(admin: Admin) -> Movements:
-    """A look that knows how fast things go."""
+    """Take two samples, so that the result includes the speed."""
     first = await look(admin)
     if not first[1].partitions:
         return first[1]
@@ -78,7 +78,7 @@ async def look_twice(admin: Admin) -> Movements:
 
 
 def replica_sizes(disks: Mapping[int, BrokerDisks | ClientError]) -> Sizes:
-    """The replicas of the brokers that answered. A replica that is moving into another directory counts where it is."""
+    """The replica sizes on the brokers that answered. A replica moving between directories counts in the old one."""
     return {
         (broker, place): size
         for broker, found in disks.items()
@@ -89,7 +89,7 @@ def replica_sizes(disks: Mapping[int, BrokerDisks | ClientError]) -> Sizes:
 
 
 def _movement(ongoing: OngoingReassignment, place: Place, sizes: Sizes) -> Movement:
-    """A replica has all when it is as large as the largest of the others, give or take what compaction does."""
+    """A new replica is complete when it is as large as the largest old one. Compaction makes this approximate."""
     old = [broker for broker in ongoing.replicas if broker not in ongoing.adding]
     whole = max((sizes.get((broker, place), 0) for broker in old), default=0)
     copied = sum(min(sizes.get((broker, place), 0), whole) for broker in ongoing.adding)

@@ -1,7 +1,7 @@
-"""Limits on what moves may take of the network, set and removed as `kafka-reassign-partitions` does (KIP-73).
+"""Sets and removes the network throttles for moves, as `kafka-reassign-partitions` does (KIP-73).
 
-Each broker has a rate for what it sends as a leader and one for what it fetches as a follower; each topic names the
-replicas that these count for. A later plan adds its replicas to those of an earlier one.
+Each broker has one rate for the data it sends as a leader, and one for the data it fetches as a follower. Each topic
+lists the replicas that these rates apply to. A later plan adds its replicas to those of an earlier plan.
 """
 
 from __future__ import annotations
@@ -22,7 +22,9 @@ _FOLLOWERS: Final = "follower.replication.throttled.replicas"
 async def limit(
     admin: Admin, plan: Plan, current: Plan, ongoing: Mapping[Place, OngoingReassignment], rate: int
 ) -> None:
-    """Before the plan begins: its moves, and those under way, may take `rate` bytes a second of each broker."""
+    """Throttle the plan's moves, and those in progress, to `rate` bytes per second on each broker. Call this before the
+    plan starts.
+    """
     moves = {place: _ends_of(each.replicas, each.adding) for place, each in ongoing.items()}
     for place, replicas in plan.items():
         sources = moves[place][0] if place in moves else set(current[place])
@@ -38,14 +40,14 @@ async def limit(
 
 
 async def set_rate(admin: Admin, brokers: Iterable[int], rate: int) -> None:
-    """The limit for replicas on these brokers, in bytes a second."""
+    """Set the throttle on these brokers, in bytes per second."""
     _check(await admin.alter_configs(BROKER, {str(broker): dict.fromkeys(RATES, str(rate)) for broker in brokers}))
 
 
 async def remove(admin: Admin, topics: Iterable[str]) -> None:
-    """Take the limits away from all brokers and from these topics, if they exist.
+    """Remove the throttles from all brokers, and from those of these topics that exist.
 
-    A broker that is down keeps its rate, which limits nothing without the replicas that topics name for it.
+    A broker that is down keeps its rate. That has no effect once no topic lists throttled replicas on it.
     """
     described = await admin.describe_topics(sorted(set(topics)))
     there = [topic for topic, found in described.items() if not isinstance(found, BrokerError)]
@@ -56,7 +58,7 @@ async def remove(admin: Admin, topics: Iterable[str]) -> None:
 
 
 async def _down(admin: Admin) -> set[int]:
-    """The brokers whose settings nobody can change now. They send nothing either."""
+    """The brokers that are down, whose settings cannot be changed now. They send no data either."""
     return {broker.node.id for broker in (await admin.describe_cluster()).brokers if broker.fenced}
 
 

@@ -34,19 +34,19 @@ _References = Annotated[
     list[str] | None,
     typer.Option("--reference", metavar="NAME=SUBJECT:VERSION", help="Another schema that this one uses."),
 ]
-_Normalize = Annotated[bool, typer.Option("--normalize", help="Ignore differences that mean nothing.")]
+_Normalize = Annotated[bool, typer.Option("--normalize", help="Ignore insignificant differences.")]
 
 
 @app.command("list")
 def list_subjects(
-    prefix: Annotated[str, typer.Argument(metavar="PREFIX", help="Only subjects that begin so.")] = "",
+    prefix: Annotated[str, typer.Argument(metavar="PREFIX", help="Only subjects with this prefix.")] = "",
     deleted: Annotated[bool, typer.Option("--deleted", help="Deleted subjects too.")] = False,
     as_json: AsJson = False,
     registry: Registry = None,
     *,
     access: Access,
 ) -> None:
-    """List subjects with their types, versions and levels."""
+    """List subjects with their types, versions and compatibility levels."""
     found = with_registry(registry, access, lambda client: view.fetch_subjects(client, prefix, deleted=deleted))
     view.show_subjects(found, as_json=as_json)
 
@@ -87,7 +87,7 @@ def register(
 ) -> None:
     """Register the schema in a file as the next version of a subject.
 
-    A subject that has the schema already stays as it is.
+    Nothing changes if the subject already has this schema.
     """
     schema = read_schema(file, kind, reference or ())
 
@@ -111,7 +111,12 @@ def check(
     file: _File,
     version: Annotated[
         int | None,
-        typer.Option("--version", metavar="VERSION", min=1, help="Default: those that the subject's level names."),
+        typer.Option(
+            "--version",
+            metavar="VERSION",
+            min=1,
+            help="Default: the versions that the subject's compatibility level requires.",
+        ),
     ] = None,
     kind: _Type = None,
     reference: _References = None,
@@ -123,7 +128,7 @@ def check(
 ) -> None:
     """Check whether a file may be the next version of a subject.
 
-    Exits with 1 if not, and names the fields that are the reason.
+    Exits with 1 if not, and names the incompatible fields.
     """
     schema = read_schema(file, kind, reference or ())
 
@@ -173,9 +178,10 @@ def delete(
         int | None, typer.Argument(metavar="VERSION", min=1, help="Default: all versions.", show_default=False)
     ] = None,
     permanent: Annotated[
-        bool, typer.Option("--permanent", help="For good. Otherwise, consumers can still read the schemas by id.")
+        bool,
+        typer.Option("--permanent", help="Delete permanently. Otherwise, consumers can still read the schemas by id."),
     ] = False,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask, also at a terminal.")] = False,
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask, even at a terminal.")] = False,
     as_json: AsJson = False,
     registry: Registry = None,
     *,

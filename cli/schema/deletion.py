@@ -1,4 +1,4 @@
-"""Deletes schemas. Registries delete for good only what was deleted before."""
+"""Deletes schemas. A registry requires a soft delete before a permanent one."""
 
 from __future__ import annotations
 

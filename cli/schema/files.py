@@ -27,7 +27,7 @@ class SchemaType(Enum):
 
 
 def read_schema(path: Path, kind: SchemaType | None, references: Sequence[str]) -> Schema:
-    """The schema in a file. CommandError has the line if it cannot be read, and names the option that helps."""
+    """Read the schema in a file. If that fails, CommandError gives the line and names the option that helps."""
     found = _TYPES.get(path.suffix.lower()) if kind is None else kind.name
     if found is None:
         raise UsageError(f"{path}: files of schemas end in {', '.join(_TYPES)}; for others, give --type")
@@ -45,7 +45,7 @@ def read_schema(path: Path, kind: SchemaType | None, references: Sequence[str]) 
 
 
 def explained(error: SchemaRegistryError, path: Path, subject: str) -> Exception:
-    """What to tell the user about a schema from this file that the registry refuses."""
+    """The error to show the user when the registry refuses the schema in this file."""
     if error.code == _INCOMPATIBLE:
         text = f"{path} may not be the next version of {subject}"
         return CommandError(f"{text}; `barnabas schema check {subject} {path}` says why")

@@ -1,4 +1,4 @@
-"""The option that names the schema registry. Light, because `produce` and `consume` have it too."""
+"""The option that names the schema registry. Cheap to import, because `produce` and `consume` have it too."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads what registries say about an incompatible schema, and names the fields that are the reason.
+"""Parses a registry's messages about an incompatible schema, and names the incompatible fields.
 
 Registries answer with texts such as
 `{errorType:'TYPE_MISMATCH', description:'The type (path '/fields/1/type') of a field in the new schema does not match
@@ -28,7 +28,7 @@ _PATH: Final = re.compile(r"path '(/fields/[^']*)'")
 
 @dataclass(frozen=True, slots=True)
 class Reason:
-    """Why data cannot be read. `field` is the name of the field, with those around it, if the reason has one."""
+    """Why data cannot be read. `field` is the field's name with its enclosing fields, if a field is the cause."""
 
     text: str
     kind: str | None = None
@@ -40,7 +40,7 @@ class Reason:
 
 @dataclass(frozen=True, slots=True)
 class Reasons:
-    """Why a schema may not follow a version, and the level that was checked, as far as the registry tells them."""
+    """Why a schema may not follow a version, and the level that was checked, as far as the registry reports them."""
 
     reasons: list[Reason]
     version: int | None
@@ -48,7 +48,7 @@ class Reasons:
 
 
 def read_reasons(messages: Iterable[str], new_schema: str) -> Reasons:
-    """From the messages of a registry about this schema."""
+    """Parse a registry's messages about this schema."""
     everything = list(messages)
     version, level, old_schema = (
         next((found[1] for each in everything if (found := pattern.search(each))), None)
@@ -64,14 +64,14 @@ def _reason(message: str, new_schema: str, old_schema: str) -> Reason:
         return Reason(message)
     text, more = found["text"], found["more"] or ""
     path = _PATH.search(text)
-    # The path is one in the schema that is to read, which is named first.
+    # The path refers to the reader's schema, which the text names first.
     reader = new_schema if text.find("new schema") < text.find("old schema") else old_schema
     field = None if path is None else _field_at(reader, path[1])
     return Reason(f"{text} ({more})" if more and more not in text else text, found["kind"], field)
 
 
 def _field_at(schema: str, path: str) -> str | None:
-    """The names of the fields of an Avro schema on the way to a place such as `/fields/1/type`."""
+    """The names of the Avro fields along a path such as `/fields/1/type`."""
     names: list[str] = []
     parts = path.strip("/").split("/")
     try:

@@ -1,7 +1,7 @@
-"""Finds the schema registry for a command, and asks it.
+"""Finds the schema registry for a command, and runs requests against it.
 
-The address is that of the first of these which is there: `--registry`, `schema.registry.url` in the client's
-properties file, the development cluster in this directory, `http://127.0.0.1:8081`.
+The first of these that exists gives the address: `--registry`, `schema.registry.url` in the client's properties file,
+the development cluster in this directory, `http://127.0.0.1:8081`.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _URL: Final = "schema.registry.url"
 _USER: Final = "basic.auth.user.info"
 _SOURCE: Final = "basic.auth.credentials.source"
 _SILENCE_SECONDS: Final = 1.0
-"""Until somebody who waits for an answer begins to wonder."""
+"""Seconds without an answer before the user is told about the wait."""
 
 
 def open_registry(url: str | None, access: Access) -> SchemaRegistry:
@@ -59,7 +59,7 @@ async def _tell(registry: SchemaRegistry, access: Access) -> None:
 
 
 def registry_settings(url: str | None, access: Access) -> dict[str, Any]:
-    """What `SchemaRegistry` takes."""
+    """The arguments for `SchemaRegistry`."""
     given = access.registry
     if url is None and _URL not in given:
         given = {**given, **_development_cluster()}
@@ -81,7 +81,7 @@ def _user(given: Mapping[str, str], access: Access) -> str | None:
 
 
 def _development_cluster() -> Mapping[str, str]:
-    """What the registry's clients need, if a development cluster of this directory has a registry."""
+    """The client settings for the registry of the development cluster in this directory, if there is one."""
     directory = Path(DEFAULT_NAME)
     try:
         cluster = cluster_of(directory)

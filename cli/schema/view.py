@@ -123,7 +123,7 @@ def show_check(file: Path, subject: str, is_compatible: bool, found: Reasons, *,
 
 
 def show_difference(old: SchemaVersion, new: SchemaVersion, *, as_json: bool) -> None:
-    """The lines that changed. Those of JSON are laid out alike first."""
+    """Print the lines that changed. JSON schemas are first formatted the same way."""
     before, after = (_readable(each.schema).splitlines() for each in (old, new))
     old_name, new_name = (f"{each.subject}, version {each.version}" for each in (old, new))
     lines = list(unified_diff(before, after, old_name, new_name, lineterm=""))

@@ -1,1 +1,1 @@
-"""`barnabas secure`, and the certificates and users of clusters on this machine that are encrypted."""
+"""`barnabas secure`, and the certificates and users of encrypted clusters on this machine."""

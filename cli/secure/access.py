@@ -17,7 +17,7 @@ CLIENT_FILE: Final = "client.properties"
 
 @dataclass(frozen=True, slots=True)
 class ClientAccess:
-    """The addresses of a cluster, a user with a password, and the file of the authority that its nodes are known by."""
+    """A cluster's addresses, a user with a password, and the file of the nodes' certificate authority."""
 
     bootstrap: str
     username: str

@@ -25,16 +25,16 @@ AUTHORITY_DAYS: Final = 3650
 NODE_DAYS: Final = 825
 """Some clients refuse certificates that are valid for longer."""
 _LONGEST_NAME: Final = 64
-"""Of a subject. Clients look at the other field with names, which has no such limit."""
+"""The limit for a subject's common name. Clients check the subject alternative names, which have no such limit."""
 _KEY_FILE: Final = "authority.key"
 _CLOCK_SKEW: Final = timedelta(days=1)
 
 
 class Authority:
-    """The authority in a directory: `authority.pem` is for everybody, `authority.key` for nobody else."""
+    """The authority in a directory: `authority.pem` is public, and `authority.key` is secret."""
 
     def __init__(self, directory: Path) -> None:
-        """Use the one that is there. CommandError if there is none."""
+        """Load the existing authority. Raises CommandError if there is none."""
         self.file: Final = directory / AUTHORITY_FILE
         try:
             self.certificate: Final = x509.load_pem_x509_certificate(self.file.read_bytes())
@@ -51,7 +51,7 @@ class Authority:
 
     @classmethod
     def create(cls, directory: Path) -> Authority:
-        """Make one in a directory that has none."""
+        """Create an authority in a directory that does not have one."""
         key = ec.generate_private_key(ec.SECP256R1())
         name = x509.Name(
             [x509.NameAttribute(NameOID.COMMON_NAME, f"Barnabas authority {x509.random_serial_number():x}"[:40])]
@@ -104,7 +104,7 @@ class Authority:
 
 
 def write_secret(path: Path, content: bytes | str) -> None:
-    """Write a file whole. Nobody else can read it."""
+    """Write a file atomically, readable only by its owner."""
     scratch = path.with_name(f"{path.name}.new")
     scratch.unlink(missing_ok=True)
     scratch.touch(mode=0o600, exist_ok=False)

@@ -20,19 +20,20 @@ _DEFAULT = Path("secure")
 @app.command()
 def init(
     hosts: Annotated[
-        list[str], typer.Argument(metavar="HOST...", help="The hosts of the cluster, best three.", show_default=False)
+        list[str],
+        typer.Argument(metavar="HOST...", help="The hosts of the cluster, ideally three.", show_default=False),
     ],
     directory: _Directory = _DEFAULT,
     user: Annotated[str, typer.Option(metavar="NAME", help="The first user, who may do everything.")] = "admin",
     config_dir: Annotated[
-        str, typer.Option(metavar="DIR", help="The place of the files on the hosts.")
+        str, typer.Option(metavar="DIR", help="The directory for these files on the hosts.")
     ] = "/etc/barnabas",
     data_dir: Annotated[
-        str, typer.Option(metavar="DIR", help="The place of the data on the hosts.")
+        str, typer.Option(metavar="DIR", help="The data directory on the hosts.")
     ] = "/var/lib/barnabas",
     as_json: AsJson = False,
 ) -> None:
-    """Make an authority, certificates, and all files of a new cluster. Says what to do next."""
+    """Create a certificate authority, certificates, and all files for a new cluster. Prints the next steps."""
     from barnabas.cli.secure.hosts import make_files, parse_hosts
 
     nodes = parse_hosts(hosts)

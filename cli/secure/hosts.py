@@ -46,7 +46,7 @@ class Host:
 
     @property
     def ports(self) -> Sequence[int]:
-        """Those for clients, for controllers, for brokers, and for its pages."""
+        """The ports for clients, controllers, brokers and HTTP."""
         return (*range(self.port, self.port + _PORTS), self.port + _HTTP_OFFSET)
 
     def address(self, offset: int = 0) -> str:
@@ -84,7 +84,7 @@ def parse_hosts(texts: Sequence[str]) -> list[Host]:
 def make_files(
     directory: Path, hosts: Sequence[Host], user: str, *, config_directory: str, data_directory: str
 ) -> None:
-    """Make the authority, the certificates, the first user and all files. CommandError if there are some already."""
+    """Create the authority, the certificates, the first user and all files. The directory must be empty."""
     if not _NAME.fullmatch(user):
         raise UsageError(f"--user {user!r} has other characters than letters, digits and ._@-")
     if directory.exists() and any(directory.iterdir()):
@@ -110,7 +110,7 @@ def make_files(
 
 
 def renew(directory: Path, host: Host) -> Path:
-    """Make a new certificate for a host, also for one that is new. Returns its file."""
+    """Create a certificate for an existing or new host. Returns its file."""
     issued = Authority(directory).issue([host.name])
     file = directory / host.folder / NODE_FILE
     file.parent.mkdir(exist_ok=True)

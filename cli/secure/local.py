@@ -24,7 +24,7 @@ _SALT_BYTES: Final = 16
 
 
 class LocalSecurity:
-    """The files in a directory of their own. They are made once, except for the nodes' certificate, which is new with
+    """The files in a directory of their own. They are made once, except for the nodes' certificate, which is renewed at
     each start.
     """
 
@@ -44,7 +44,7 @@ class LocalSecurity:
 
     def first_user(self) -> Sequence[MetadataRecord]:
         """The user's credentials for all mechanisms. They are always the same, because all controllers must begin with
-        one state.
+        the same state.
         """
         password = _password(self._directory)
         salt = hashlib.sha256(f"salt {password}".encode()).digest()[:_SALT_BYTES]
@@ -61,7 +61,7 @@ class LocalSecurity:
 
 
 def access_in(directory: Path, bootstrap: str) -> ClientAccess:
-    """The settings for clients, from the files that are there."""
+    """The settings for clients, from the existing files."""
     return ClientAccess(bootstrap, FIRST_USER, _password(directory), directory / AUTHORITY_FILE)
 
 

@@ -1,6 +1,6 @@
 """The settings that encrypt all listeners of a node and check permissions, and the names of its listeners.
 
-Clients log in with a password at `SASL_SSL`. Nodes show each other their certificates at `REPLICATION` and
+Clients log in with a password at `SASL_SSL`. Nodes present their certificates to each other at `REPLICATION` and
 `CONTROLLER`, and are all called `User:node` there.
 """
 

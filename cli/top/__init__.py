@@ -1,5 +1,5 @@
-"""`barnabas top`: a cluster as it lives.
+"""`barnabas top`: a live view of a cluster.
 
-`frame` makes of two looks at a cluster what is to be seen (pure), `view` draws it, `command` looks again and again.
-Imported by `cli.main` alone, and there only when it is asked for.
+`frame` turns two snapshots into the data to show (pure), `view` draws it, and `command` takes the snapshots. Only
+`cli.main` imports this package, and only on demand.
 """

@@ -1,4 +1,4 @@
-"""The command: one picture, or one after another until Ctrl-C."""
+"""The command: draws one frame, or keeps drawing until Ctrl-C."""
 
 from __future__ import annotations
 
@@ -33,9 +33,9 @@ def top(
     *,
     access: Access,
 ) -> None:
-    """Watch a cluster: brokers, throughput, partitions out of sync, lag of groups. Until Ctrl-C.
+    """Watch a cluster until Ctrl-C: brokers, throughput, out-of-sync partitions, and group lag.
 
-    With --once or --json, or where nobody watches, one picture is printed.
+    With --once or --json, or if the output is not a terminal, prints one snapshot and exits.
     """
     if once or as_json or not sys.stdout.isatty():
         frame = with_admin(access, lambda admin: _one(admin, interval))
@@ -53,7 +53,7 @@ def top(
 
 
 async def _one(admin: Admin, interval: float) -> Frame:
-    """A picture of two looks; of one if there is no time between them."""
+    """A frame from two snapshots, or from one if the interval is 0."""
     earlier = None
     if interval:
         earlier = await take(admin)
@@ -62,7 +62,7 @@ async def _one(admin: Admin, interval: float) -> Frame:
 
 
 async def _watch(admin: Admin, interval: float) -> None:
-    """Draw until cancelled. A look that fails is said, and the next one may succeed; the first one must."""
+    """Draw until cancelled. The first snapshot must succeed. A later failure is shown, and the loop continues."""
     from rich.console import Group
     from rich.live import Live
     from rich.text import Text

@@ -17,7 +17,7 @@ from barnabas.protocol.dataclass import dataclass
 
 @dataclass(frozen=True, slots=True)
 class BrokerRow:
-    """A broker; `rate` in records a second written to what it leads, None if not known."""
+    """A broker. `rate` is the records per second written to the partitions it leads, or None if unknown."""
 
     id: int
     listener: str
@@ -38,7 +38,7 @@ class TopicRow:
     under_replicated: int
     offline: int
     records: int
-    """Offsets at the ends of its logs, in all: what was ever written."""
+    """The sum of its log end offsets, which counts everything ever written."""
     rate: float | None
 
 
@@ -53,7 +53,7 @@ class GroupRow:
 
 @dataclass(frozen=True, slots=True)
 class Frame:
-    """All that is shown. Topics by what is written to them, groups by their lag, the most first."""
+    """Everything that is shown. Topics are sorted by write rate and groups by lag, highest first."""
 
     cluster_id: str
     controller: int
@@ -68,7 +68,7 @@ class Frame:
 
 
 def make_frame(now: Snapshot, earlier: Snapshot | None) -> Frame:
-    """The picture after these two looks."""
+    """The frame for these two snapshots."""
     views = dict(now.partitions())
     rates = _rates(now, earlier)
     topics = sorted(_topics(now, views, rates), key=lambda row: (-(row.rate or 0), row.name))
@@ -92,7 +92,7 @@ def _is_under_replicated(view: PartitionView) -> bool:
 
 
 def _rates(now: Snapshot, earlier: Snapshot | None) -> dict[Place, float] | None:
-    """Records a second by partition; a log that is shorter than it was (the topic is another one) grew by nothing."""
+    """Records per second by partition. If a log got shorter because its topic was recreated, the rate is 0."""
     if earlier is None or now.taken <= earlier.taken:
         return None
     seconds = now.taken - earlier.taken

@@ -1,4 +1,4 @@
-"""Draws a picture: tables one above the other, cut to the height of the terminal."""
+"""Draws a frame: tables one above the other, cut to the height of the terminal."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _LEAST_ROWS: Final = 3
 
 
 def draw(frame: Frame, lines: int | None) -> RenderableType:
-    """The picture, in so many lines at most as far as that is possible; None: all of it."""
+    """Draw the frame in at most `lines` lines, if possible. None means no limit."""
     room = (
         None
         if lines is None

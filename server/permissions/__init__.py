@@ -1,1 +1,1 @@
-"""The permissions that each API needs, and the guard before its handler. Without an authorizer nothing of this runs."""
+"""The permissions that each API needs, and the guard that checks them. None of this runs without an authorizer."""

@@ -103,7 +103,7 @@ class OffsetFetch:
         return True
 
     def _check_topics(self, request: Request[OffsetFetchRequest], group: Any) -> None:
-        """`group`: of the request, or the request itself before there could be several."""
+        """`group` is an item of the request, or the request itself in versions that have only one group."""
         if group.topics is None:
             request.amend(lambda answer: _show_topics(request, _answer_of(answer, group)))
             return
@@ -188,7 +188,7 @@ def _refuse_producer(request: Request[InitProducerIdRequest], code: ErrorCode) -
 
 
 def add_partitions_to_txn(request: Request[AddPartitionsToTxnRequest]) -> bool:
-    """Since v4 only brokers send this. Before, a transaction gets all partitions or none."""
+    """Since v4 only brokers send this. In earlier versions, a transaction gets all partitions or none."""
     body = request.body
     if request.version >= _FIRST_TXN_BY_BROKERS:
         return Whole(AclOperation.CLUSTER_ACTION)(request)
@@ -220,14 +220,14 @@ def config_of(operation: AclOperation) -> Find:
 
 
 def logger_config(request: Request, item: Any) -> Action | None:
-    """A broker changes the levels of its loggers itself. The controller judges everything else."""
+    """A broker changes the levels of its loggers itself. The controller checks everything else."""
     if item.resource_type != ResourceType.BROKER_LOGGER:
         return None
     return config_of(AclOperation.ALTER_CONFIGS)(request, item)
 
 
 def create_delegation_token(request: Request[CreateDelegationTokenRequest]) -> bool:
-    """Everybody may make tokens of their own, and those with CREATE_TOKENS on a user make that user's (since v3)."""
+    """Everybody may create their own tokens. Since v3, CREATE_TOKENS on a user allows creating that user's tokens."""
     body = request.body
     owner = Principal(body.owner_principal_name or "", body.owner_principal_type or "User")
     if not body.owner_principal_name or owner == request.principal:

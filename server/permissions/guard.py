@@ -1,4 +1,4 @@
-"""Puts the needs of an API before its handler."""
+"""Checks the permissions that an API needs before its handler runs."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from barnabas.server.rights import Rights, Subject, on_cluster
 
 
 class PermissionGuard:
-    """Makes handlers that pass on what the sender may do, and refuse the rest."""
+    """Wraps handlers so that they get only the parts of a request that the sender may do. The rest is refused."""
 
     def __init__(self, node: Literal["broker", "controller"], rights: Rights) -> None:
         self._node: Final = node
         self._rights: Final = rights
         self._are_known = False
-        """Whether this node has known the ACLs before."""
+        """Whether this node has loaded the ACLs yet."""
 
     def __call__(self, key: ApiKey, handler: Handler) -> Handler:
         needs = needs_of(key, self._node)
@@ -39,7 +39,7 @@ class PermissionGuard:
         return handle_soon if iscoroutinefunction(handler) else handle
 
     def _knows(self, request: Request[Any], is_for_nodes: bool) -> bool:
-        """Give the request its sender's rights. A forwarded request has another sender than its connection."""
+        """Attach the sender's rights to the request. A forwarded request's sender is not the connection's user."""
         connection, principal = request.connection, request.principal
         subject = connection.subject
         if subject is None or principal is not connection.principal:
@@ -50,8 +50,8 @@ class PermissionGuard:
         return self._are_known or self._can_decide(request, subject, is_for_nodes)
 
     def _can_decide(self, request: Request[Any], subject: Subject, is_for_nodes: bool) -> bool:
-        """The rights of super users are known from the start. Another node must hear that it is not among them: if this
-        is true of most controllers, there will never be ACLs to know.
+        """The rights of super users are known from the start. A node that is not a super user must be told so at once.
+        If most controllers are not super users, the ACLs will never load.
         """
         self._are_known = self._rights.are_known()
         if self._are_known or subject.name in self._rights.authorizer.super_users:
@@ -65,7 +65,7 @@ class PermissionGuard:
 
 
 def _together(needs: Sequence[Need]) -> Need:
-    """All needs as one. Produce has two, and they cost each request as little as possible."""
+    """Combine the needs into one. Produce has two, so that case must be as cheap as possible."""
     if len(needs) == 1:
         return needs[0]
     if len(needs) == 2:

@@ -1,8 +1,8 @@
-"""The words in which `table.py` says what an API needs.
+"""The building blocks with which `table.py` describes an API's permissions.
 
-A need gets a request before its handler, and returns whether the handler may have it. Otherwise it has answered. Many
-requests name several things. Then the handler gets only the part that is allowed, and the answers to the other part are
-added to its own.
+A need sees a request before the handler does, and returns whether the handler may run. If it returns False, it has
+already answered. Many requests name several resources. The handler then gets only the allowed part, and the errors for
+the rest are added to its answer.
 """
 
 from __future__ import annotations
@@ -40,8 +40,8 @@ class Need(Protocol):
 
 
 class Whole:
-    """The request as a whole needs an operation on the cluster, or on the resource that one of its fields names.
-    `unless`: who may do this to the cluster needs nothing else.
+    """The request as a whole needs an operation on the cluster, or on the resource that one of its fields names. A
+    sender who may perform `unless` on the cluster needs nothing else.
     """
 
     def __init__(
@@ -71,8 +71,8 @@ class Whole:
 
 
 class Each:
-    """Each item in a field of the request needs what `find` says. `unless`: who may do this to the cluster needs
-    nothing else. `always`: the handler gets the request also if nothing of it is left.
+    """Each item in a field of the request needs the permission that `find` returns. A sender who may perform `unless`
+    on the cluster needs nothing else. With `always`, the handler runs even if no item is left.
     """
 
     def __init__(self, field: str, find: Find, *, unless: AclOperation | None = None, always: bool = False) -> None:
@@ -145,7 +145,7 @@ def subject_of(request: Request) -> Subject:
 
 
 def asks(request: Request, action: Action) -> bool:
-    """Whether the sender may do it. A refusal is noted, because the client has asked for this."""
+    """Whether the sender may perform the action. A refusal is logged, because the client asked explicitly."""
     subject = subject_of(request)
     if subject.may(action):
         return True
@@ -154,14 +154,14 @@ def asks(request: Request, action: Action) -> bool:
 
 
 def named(operation: AclOperation, resource: AclResource, field: str | None = "name") -> Find:
-    """An item that has the resource's name in a field, or is the name itself."""
+    """For an item that has the resource's name in a field, or is the name itself."""
     if field is None:
         return lambda request, item: (operation, resource, item)
     return lambda request, item: (operation, resource, getattr(item, field))
 
 
 def topic(operation: AclOperation) -> Find:
-    """An item that names a topic, or has its id. A topic that does not exist is left to the handler."""
+    """For an item that has a topic's name or id. A topic that does not exist is left to the handler."""
 
     def find(request: Request, item: Any) -> Action | None:
         name = item.name or name_of(request, item.topic_id)
@@ -191,7 +191,7 @@ def add_to_answer(request: Request, part: ResponseMessage) -> None:
 
     def add(answer: ResponseMessage) -> None:
         if getattr(answer, "error_code", ErrorCode.NONE):
-            return  # It counts for everything.
+            return  # A top-level error covers all items.
         for field in part.FIELDS:
             value = getattr(part, field[0])
             if isinstance(value, list) and value:
@@ -201,7 +201,7 @@ def add_to_answer(request: Request, part: ResponseMessage) -> None:
 
 
 def answer_without_handler(request: Request) -> bool:
-    """Nothing is left for the handler: answer with what was added."""
+    """Nothing is left for the handler, so answer with only the added items."""
     wants_none = getattr(request.body, "acks", None) == 0
     request.reply(None if wants_none else part_reply(request.body, request.version, ErrorCode.NONE))
     return False

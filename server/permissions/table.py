@@ -1,6 +1,6 @@
 """The table of permissions: what each API needs, on the listeners of brokers and of controllers.
 
-A request that a broker forwards is judged by the controller, with the client's principal. The lines are for example:
+A request that a broker forwards is checked by the controller, with the client's principal. For example:
 
     Whole(ALTER)                               ALTER on the cluster, or the whole request is refused
     Whole(READ, GROUP, "group_id")             READ on the group that the field names
@@ -132,7 +132,7 @@ ON_CONTROLLERS: Final[Mapping[ApiKey, Sequence[Need]]] = {
     ApiKey.CREATE_ACLS: [Whole(ALTER)],
     ApiKey.DELETE_ACLS: [Whole(ALTER)],
     ApiKey.CREATE_DELEGATION_TOKEN: [create_delegation_token],
-    ApiKey.RENEW_DELEGATION_TOKEN: [],  # the handler asks for the owner or a renewer
+    ApiKey.RENEW_DELEGATION_TOKEN: [],  # the handler checks for the owner or a renewer
     ApiKey.EXPIRE_DELEGATION_TOKEN: [],
     ApiKey.ALTER_CLIENT_QUOTAS: [Whole(ALTER_CONFIGS)],
     # From other nodes

@@ -26,8 +26,8 @@ _FIRST_METADATA_BY_ID: Final = 12
 
 
 def fetch(request: Request) -> bool:
-    """Followers copy everything, and readers of the metadata log too. For consumers the handler looks at each topic,
-    because a fetch session has more than the request names.
+    """Followers and readers of the metadata log copy everything. For consumers, the handler checks each topic, because
+    a fetch session covers more topics than the request names.
     """
     body = request.body
     by_state = request.version >= _FIRST_FETCH_WITH_REPLICA_STATE
@@ -40,7 +40,7 @@ def fetch(request: Request) -> bool:
 
 
 class Metadata:
-    """DESCRIBE shows a topic. CREATE, on the topic or the cluster, creates it with the question."""
+    """DESCRIBE makes a topic visible. CREATE, on the topic or the cluster, lets the request create it automatically."""
 
     def __init__(self) -> None:
         self._named: Final = Each("topics", self._needed, always=True)
@@ -52,7 +52,7 @@ class Metadata:
             return True  # the handler refuses the whole request
         wants_all = body.topics is None or (request.version == 0 and not body.topics)
         self._named(request)
-        nothing_left = request.version == 0 and not wants_all and not body.topics  # which means all topics there
+        nothing_left = request.version == 0 and not wants_all and not body.topics  # in v0, that means all topics
         request.amend(lambda answer: _describe(request, answer, wants_all=wants_all, without=nothing_left))
         return True
 
@@ -68,7 +68,9 @@ class Metadata:
 
 
 def _describe(request: Request, answer: MetadataResponse, *, wants_all: bool, without: bool) -> None:
-    """Leave out what the client may not see, and say what it may do. Topics in answers are shared, and not changed."""
+    """Hide the topics that the client may not see, and add its allowed operations. Topics in answers are shared, so
+    they are not modified.
+    """
     subject, body = subject_of(request), request.body
     shown = []
     for each in answer.topics:
@@ -76,7 +78,7 @@ def _describe(request: Request, answer: MetadataResponse, *, wants_all: bool, wi
         if not denied and (without or (wants_all and not subject.may(_describing(each.name)))):
             continue
         if denied and each.topic_id != ZERO_UUID:
-            each.name = None  # who asks by id need not know it
+            each.name = None  # do not reveal the name to a client that asked by id
         if body.include_topic_authorized_operations and each.name and not denied:
             operations = subject.operations(AclResource.TOPIC, each.name, ON_TOPIC)
             each = copy(each)
@@ -107,7 +109,7 @@ def describe_cluster(request: Request) -> bool:
 
 
 def describe_topic_partitions(request: Request[DescribeTopicPartitionsRequest]) -> bool:
-    """Like Metadata. A cursor may name a hidden topic, and the next page then begins behind it."""
+    """Like Metadata. A cursor may name a hidden topic, and the next page then begins after it."""
     body, subject = request.body, subject_of(request)
     new = DescribeTopicPartitionsRequest.TopicRequest
 
@@ -121,7 +123,7 @@ def describe_topic_partitions(request: Request[DescribeTopicPartitionsRequest]) 
         is_shown = Each("topics", _described)(request)
         return is_shown and _moves_cursor(request, lambda name: subject.may(_describing(name)))
     if body.cursor is not None and body.cursor.partition_index < 0:
-        return True  # which is refused
+        return True  # the handler refuses it
     names = {name for name in subject.rights.image().topics.ids if subject.may(_describing(name))}
     body.topics = [new(name=name) for name in names]
     if not names:
@@ -131,8 +133,8 @@ def describe_topic_partitions(request: Request[DescribeTopicPartitionsRequest]) 
 
 
 def _moves_cursor(request: Request[DescribeTopicPartitionsRequest], is_there: Callable[[str], bool]) -> bool:
-    """If the cursor's topic is hidden, or was deleted since the last page, begin behind it. Returns False if nothing
-    comes after it, and the client has its answer.
+    """If the cursor's topic is hidden, or was deleted since the last page, begin after it. Returns False if nothing
+    comes after it, in which case the client has been answered.
     """
     body, cursor = request.body, request.body.cursor
     if cursor is None or cursor.partition_index < 0 or is_there(cursor.topic_name):

@@ -124,7 +124,7 @@ def test_files_that_are_no_text_are_refused_with_the_place(tmp_path: Path) -> No
     [
         ("[profiles.local]\nbootstrap = 5", "profile local: bootstrap is text in quotes, not 5"),
         ("[profiles.local]\ntimeout = 0", "timeout is a number of seconds, 1 or more, not 0"),
-        ("[profiles.local]\nbootstrp = 'x'", "nothing is called bootstrp here; did you mean bootstrap?"),
+        ("[profiles.local]\nbootstrp = 'x'", "unknown setting bootstrp; did you mean bootstrap?"),
         ("[profiles.other]", "there is no profile local in"),
         ("profile = 5", "`profile` is a name in quotes"),
         ("colour = 5", "there are profile, profiles"),

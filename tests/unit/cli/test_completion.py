@@ -26,8 +26,8 @@ def test_nouns_and_verbs() -> None:
     assert set(fitting("").words) == {*NOUNS, "server", "controller", "broker", "registry"}
     assert set(fitting("to").words) == {"topic", "token", "top"}
     assert fitting("topic de").words == {
-        "describe": "Show topics with the settings they were given and their partitions.",
-        "delete": "Delete topics with all their records, for good.",
+        "describe": "Show topics with their partitions and config overrides.",
+        "delete": "Permanently delete topics and all their records.",
     }
     assert "words" not in fitting("completion ").words
 

@@ -93,7 +93,7 @@ def looks(before: Mapping[Place, int], now: Mapping[Place, int], ends: tuple[int
 def test_a_group_that_reads_more_slowly_than_is_written() -> None:
     [found] = partitions.check(looks({("t", 0): 10, ("t", 1): 50}, {("t", 0): 20, ("t", 1): 50}, (30, 60)))
     assert str(found) == "warning growing-lag: group g: lag grew from 20 to 40 in 5 s"
-    assert "add some, up to one a partition" in found.advice
+    assert "add more, up to one per partition" in found.advice
 
 
 def test_a_group_that_commits_nothing() -> None:
@@ -346,7 +346,7 @@ def test_brokers_that_do_not_agree_on_permissions() -> None:
 
 @pytest.mark.parametrize(
     ("days", "severity", "problem"),
-    [(-1, "error", "its certificate ended on"), (29, "warning", "its certificate ends on")],
+    [(-1, "error", "its certificate expired on"), (29, "warning", "its certificate expires on")],
 )
 def test_certificates_that_end(days: int, severity: str, problem: str) -> None:
     end = time.time() + days * 86400

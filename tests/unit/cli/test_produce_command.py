@@ -47,7 +47,7 @@ def test_files_from_windows(run: Run, producer: FakeProducer, stdin: bytes, valu
 def test_input_that_is_cut_off_in_utf_16(run: Run, producer: FakeProducer) -> None:
     result = run("produce", "t", stdin="one\ntwo".encode("utf-16")[:-1])
     assert (result.code, [record.value for record in producer.sent]) == (1, [b"one"])
-    assert result.err == "barnabas: standard input begins as UTF-16 and does not go on so; save it as UTF-8\n"
+    assert result.err == "barnabas: standard input begins as UTF-16 but is not valid UTF-16; save it as UTF-8\n"
 
 
 def test_keys_headers_and_nulls(run: Run, producer: FakeProducer) -> None:

@@ -126,7 +126,7 @@ async def test_a_voter_does_not_start_when_every_snapshot_is_damaged_that_its_lo
             file.write_bytes(b"")
     with pytest.raises(Exception) as raised:
         await cell.start()
-    assert "no snapshot has what came before the log's first offset" in repr(raised.value)
+    assert "no snapshot covers the records before the log's first offset" in repr(raised.value)
 
 
 async def test_a_start_reads_only_what_follows_the_newest_snapshot(
