@@ -1,5 +1,5 @@
 """The broker: partitions and their replication, fetch sessions, request handlers, the process.
 
-Knows `server`, `client.connection`, `storage`, `raft` and `metadata`; `cli` and `testing` start it, nobody else imports
-it.
+Imports `server`, `client.connection`, `storage`, `raft` and `metadata`. Only `cli` and `testing` import this package,
+to start a broker.
 """

@@ -1,4 +1,4 @@
-"""ISR changes on their way to the controller (AlterPartition, KIP-497).
+"""Sends ISR changes to the controller (AlterPartition, KIP-497).
 
 Only one request is sent at a time. Changes that come meanwhile go out together in the next one. So a partition has at
 most one change under way, and its leader makes no second one before the first is answered.

@@ -52,7 +52,7 @@ def supported_features() -> dict[str, tuple[int, int]]:
 def features(cache: MetadataCache, clients: ClientMetrics) -> Callable[[], Features]:
     """The features that ApiVersions reports: the finalised ones from the image, and that of the quorum's own records.
 
-    The APIs for metrics of clients are announced only if somebody wants these metrics, because clients log their use.
+    The APIs for client metrics are announced only if there is a subscription, because clients log their use.
     """
 
     def read() -> Features:

@@ -1,4 +1,4 @@
-"""Puts the parts of a broker together, and passes on what they tell each other. `broker.py` starts and stops them.
+"""Puts the parts of a broker together, and passes messages between them. `broker.py` starts and stops them.
 
 There is no global state, so any number of nodes can run in one event loop.
 """
@@ -77,9 +77,7 @@ from barnabas.server.unusable_settings import log_unusable_settings
 from barnabas.storage.log_directory import LogDirectory
 
 _LOST_LEADER_SECONDS: Final = 1.5
-"""By then the controller has elected other leaders: after its grace time, or after the first second of a new
-controller.
-"""
+"""Other leaders are elected within this time: after the grace period, or after a new controller's first second."""
 
 
 class Assembly:
@@ -372,7 +370,7 @@ class Assembly:
     # Messages between the parts
 
     def apply(self, image: MetadataImage, delta: MetadataDelta) -> None:
-        """Apply the change to replicas first, because coordinators look at their new state."""
+        """Apply the change to replicas first, because coordinators read their new state."""
         log_unusable_settings(image, delta)
         self.quotas.configure(image.quotas)
         if delta.configs:
@@ -422,5 +420,5 @@ class Assembly:
         self._heartbeats.log_dir_returned(directory_id)
 
     def _most_moved(self) -> float:
-        """Bytes a second that moves between log directories may copy."""
+        """The bytes per second that moves between log directories may copy."""
         return float(self.config_view.broker_value(MOVE_RATE) or inf)

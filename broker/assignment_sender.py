@@ -55,7 +55,7 @@ class AssignmentSender:
         self._all_told = trio.Event()
 
     def assign(self, partition: PartitionKey, directory_id: bytes) -> None:
-        """This broker's replica is in this directory, and the metadata name another one."""
+        """This broker's replica is in this directory, and the metadata names another one."""
         self.core.assign(partition, directory_id)
         self._wake.set()
 

@@ -2,7 +2,7 @@
 needed.
 
 The creation is forwarded to the controller only once, however many clients ask. The clients wait a moment for the
-topic, because otherwise they would wait even longer before they ask again. They do not wait if the creation has failed.
+topic, because their retry backoff would take longer. They do not wait if the creation has failed.
 """
 
 from __future__ import annotations

@@ -44,7 +44,7 @@ class EventLoopBackground:
         self._parked: trio.lowlevel.Task | None = None
 
     def configure(self, at_once: int) -> None:
-        """Let so many pieces of work run in threads at the same time."""
+        """Allow this many pieces of work to run in threads at the same time."""
         self._limiter.total_tokens = at_once
 
     def soon(self, call: Callable[[], None]) -> None:

@@ -1,10 +1,10 @@
 """The life of a broker: the order in which its parts start and stop.
 
-    start   lock and check the log directories; bind the listeners, and hold back what comes (`early_requests.py`);
+    start   lock and check the log directories; bind the listeners, and hold early requests (`early_requests.py`);
             follow the metadata quorum; register
-            -> the controller says that we have caught up -> open the logs, with the configuration that holds now
+            -> the controller says that we have caught up -> open the logs, with the current configuration
             -> apply the image: lead and follow -> serve -> ask to be unfenced -> ready
-    stop    have leadership moved away -> read no more requests -> answer what waits -> make everything durable
+    stop    have leadership moved away -> read no more requests -> answer pending ones -> make everything durable
             -> mark the shutdown as clean
 
 If a stop takes too long, or no controller answers, the broker skips what it cannot finish (see `lifecycle.py`).
@@ -142,7 +142,7 @@ class Broker:
         await self._shut_down()
 
     def _test_controls(self) -> Mapping[str, Handler]:
-        """For a node of a test."""
+        """Only for nodes that run in tests."""
         clock = self._environment.clock_ms
         if not isinstance(clock, MovableClock):
             return {}
@@ -153,7 +153,7 @@ class Broker:
                 from barnabas.broker.test_controls import TestControls  # most runs never need it
 
                 parts, heartbeats = self._parts, self._heartbeats
-                assert heartbeats is not None  # the pages are served after it was made
+                assert heartbeats is not None  # the pages are served only after it exists
                 controls = TestControls(parts.table, parts.replicas, parts.cleaner, clock, heartbeats.stay_fenced)
                 made.append(controls.handle)
             return await made[0](request)
@@ -201,7 +201,7 @@ class Broker:
         await parts.restored.read_certain_ends()
         await parts.restored.log_is_up_to_date()
         if heartbeats.is_replaced(parts.cache.image.cluster.broker(parts.broker_id)) or parts.lifecycle.failure:
-            return  # and takes no replicas, nor removes logs that no replica uses
+            return  # without taking replicas or removing unused logs
         self._take_replicas()
         parts.early.serve_all()
         parts.housekeeping.start()
@@ -210,7 +210,7 @@ class Broker:
         parts.returned.start(self._nursery)
         self._nursery.start_soon(parts.group_lags.run)
         parts.replicas.start_checking_isr()
-        await parts.server.adjusted()  # requests may have set other listeners than those of the file
+        await parts.server.adjusted()  # requests may have overridden the file's listeners
         heartbeats.ready_to_unfence()
         await heartbeats.wait_for_state(BrokerState.RUNNING)
         # The controller reports this before the record arrives. Otherwise clients would get an empty list of brokers.
@@ -238,7 +238,7 @@ class Broker:
         heartbeats.begin_controlled_shutdown(limit if self._settings.bool("controlled.shutdown.enable") else 0.0)
 
     async def _shut_down(self) -> None:
-        """The leaderships are moved, or cannot be: read no more requests, and answer those that wait."""
+        """Leadership has moved, or cannot move: read no more requests, and answer those that wait."""
         parts = self._parts
         async with trio.open_nursery() as nursery:
             nursery.start_soon(parts.server.stop, _DRAIN_SECONDS)

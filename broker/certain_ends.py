@@ -1,12 +1,13 @@
-"""Remembers how much of each log is the same on all replicas, whatever happened to the controllers since.
+"""Remembers how much of each log is the same on all replicas, whatever has happened to the controllers since.
 
 After the controllers were restored from a backup, a broker that was down since before the backup notices nothing. It
 may lead and follow in leader epochs that other logs also have, with other records. Later a replica with a better log
 claims the partition (`log_doubt.py`). By their epochs, the two logs would look equal where they differ. So this broker
-first cuts its log back to the end that is certain, and copies the rest from the new leader.
+first truncates its log to its certain end, and copies the rest from the new leader.
 
 An end is certain if all replicas were in sync after it was reached and before the broker stopped. The ends are noted on
-disk at each orderly stop, and before the first start ends. After a crash older ones count, and more is copied.
+disk at each orderly stop, and before the first startup completes. After a crash the older ends apply, and more is
+copied.
 """
 
 from __future__ import annotations
@@ -32,21 +33,21 @@ class CertainEnds:
     def __init__(self, broker_id: int) -> None:
         self._broker_id: Final = broker_id
         self._ends: dict[Key, float] = {}
-        """Infinity if all of the log is certain. A replica that is not here is new, and nothing of it is."""
+        """Infinity if the whole log is certain. A replica without an entry is new, and none of its log is certain."""
 
     def begin(self, noted: Mapping[Key, int], in_doubt: Iterable[Key]) -> None:
-        """The broker takes its replicas. Those in doubt have the logs that others claim partitions with."""
+        """The broker takes its replicas. Replicas in doubt count as fully certain: claims are based on their logs."""
         self._ends = {**noted, **dict.fromkeys(in_doubt, inf)}
 
     def heed(self, state: PartitionImage) -> None:
-        """The metadata has this state of one of the replicas."""
+        """Note the state that the metadata has for one of the replicas."""
         if len(state.isr) == len(state.replicas):
             self._ends[state.topic_id, state.index] = inf
 
     def cut(self, state: PartitionImage, latest_epoch: int) -> float:
-        """Where to cut the log before it follows this leader. Infinity: nowhere. `latest_epoch` is the log's.
+        """Where to truncate the log before following this leader, or infinity. `latest_epoch` is the log's.
 
-        A replica on which the controllers count keeps what it has.
+        A replica that the controllers rely on keeps its whole log.
         """
         if state.leader < 0 or state.counts_on(self._broker_id) or not is_claimed(state.leader_epoch, latest_epoch):
             return inf
@@ -55,7 +56,7 @@ class CertainEnds:
         return end
 
     def note(self, log_ends: Mapping[Key, int]) -> bytes:
-        """The note of a broker whose logs end here."""
+        """The note to write for a broker whose logs end at these offsets."""
         return encode({key: int(min(end, self._ends.get(key, 0))) for key, end in log_ends.items()})
 
 

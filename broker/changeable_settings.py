@@ -1,8 +1,8 @@
 """The settings of a running broker that requests may change, besides the defaults of topics (KIP-226).
 
-Each part of the broker that has such settings prepares for new ones first. So a value that cannot be used does no harm:
-a request with it is refused, and so is one that would have no effect. If the metadata have such a value nevertheless,
-this part goes on with its settings from before, or after a restart with those of the broker's file.
+Each part of the broker that has such settings checks new values before it applies them, so an unusable value does no
+harm. A request is refused if its value is unusable or would have no effect. If an unusable value is in the metadata
+anyway, the part keeps its previous settings, or after a restart those from the broker's file.
 """
 
 from __future__ import annotations
@@ -19,15 +19,15 @@ from barnabas.server.settings import Settings, SettingsError
 log = get_logger(__name__)
 
 Prepare = Callable[[Settings], Callable[[], None]]
-"""Checks new settings, and returns a function that takes them over. Raises SettingsError."""
+"""Checks new settings, and returns a function that applies them. Raises SettingsError."""
 Try = Callable[[Settings], Awaitable[None]]
 """Raises SettingsError if new settings that look right would fail now."""
 
 OF_LISTENER: Final = "listener.name."
-"""Settings of one listener begin with this, and go on with its name."""
+"""A listener's own settings begin with this prefix, followed by the listener's name."""
 
 _OWN_LIMITS: Final = (".max.connection.creation.rate", ".max.connections", ".num.network.threads")
-"""The ends of the names of a listener's own limits. They may be set for all brokers."""
+"""The suffixes of a listener's own limits. These may be set for all brokers."""
 _LIMITS: Final = frozenset(
     {
         "max.connection.creation.rate",
@@ -54,21 +54,21 @@ WITHOUT_EFFECT: Final = {
     "log.cleaner.io.buffer.size": "the cleaner's memory is set with log.cleaner.dedupe.buffer.size alone",
     "num.io.threads": _OTHER_THREADS,
     "num.network.threads": _OTHER_THREADS,
-    "num.recovery.threads.per.data.dir": "the value in the broker's file counts, when it starts",
+    "num.recovery.threads.per.data.dir": "it is read from the broker's file, and only at startup",
     "num.replica.fetchers": "a broker has one connection to each leader that it follows",
 }
-"""Apache Kafka changes these while it runs. Here that does nothing, for these reasons."""
+"""Apache Kafka can change these at runtime. Here a change has no effect, for the reasons given."""
 
 CHANGEABLE: Final = frozenset({*_LIMITS, *_CLEANER, BACKGROUND, *_LISTENERS, *WITHOUT_EFFECT})
 
 
 def is_changeable(name: str) -> bool:
-    """Whether requests may set this, as far as the name tells."""
+    """Whether requests may set this, judging by its name."""
     return name in CHANGEABLE or name.startswith(OF_LISTENER)
 
 
 def _is_spare(name: str) -> bool:
-    """Whether a listener's setting may be without effect for now: others are set together with it."""
+    """Whether a listener's setting may have no effect yet, because it only works together with other settings."""
     return ".ssl.truststore." in name or name.endswith(".num.network.threads")
 
 
@@ -88,7 +88,7 @@ def is_backgrounds(name: str) -> bool:
 
 
 def is_listeners(name: str) -> bool:
-    """Whether this is about listeners, and not a limit. Only single brokers have such settings."""
+    """Whether this is about listeners, and not a limit. Such settings are per broker."""
     return name in _LISTENERS or (name.startswith(OF_LISTENER) and not is_limit(name))
 
 
@@ -98,24 +98,24 @@ class _Part:
     prepare: Prepare
     attempt: Try | None
     values: dict[str, str] = field(default_factory=dict)
-    """Those in force that requests have set."""
+    """The values in effect that requests have set."""
 
 
 class ChangeableSettings:
     """See the module."""
 
     def __init__(self, settings: Settings, broker_id: int) -> None:
-        """`settings` are those of the properties file."""
+        """`settings` come from the properties file."""
         self._settings: Final = settings
         self._broker_id: Final = broker_id
         self._parts: Final[list[_Part]] = []
 
     def add(self, concerns: Callable[[str], bool], prepare: Prepare, attempt: Try | None = None) -> None:
-        """A part that has the settings of these names. It was made with those of the properties file."""
+        """Register a part that owns the named settings. It was created with the values from the properties file."""
         self._parts.append(_Part(concerns, prepare, attempt))
 
     async def check(self, configs: ConfigsImage, changed: Iterable[str]) -> None:
-        """Raises ValueError if the broker could not take over this configuration, in which these settings are new."""
+        """Raises ValueError if the broker could not apply this configuration, in which these settings are new."""
         wanted, changed = self._wanted(configs), set(changed)
         for part in self._parts:
             if not any(map(part.concerns, changed)):
@@ -152,7 +152,7 @@ class ChangeableSettings:
         return {name: value for name, value in values.items() if is_changeable(name)}
 
     def _settings_with(self, part: _Part, wanted: Mapping[str, str], *, apart: bool = False) -> Settings:
-        """The settings with the wanted values of this part, and those of the others that are in force."""
+        """The settings with this part's wanted values, and the other parts' current values."""
         values = {name: value for other in self._parts if other is not part for name, value in other.values.items()}
         values.update((name, value) for name, value in wanted.items() if part.concerns(name))
         return self._settings.changed(values, apart=apart)

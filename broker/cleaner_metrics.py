@@ -7,7 +7,7 @@ from barnabas.server.metrics import Metrics
 
 
 def add_cleaner_metrics(metrics: Metrics, cleaner: LogCleaner) -> None:
-    """Add the cleaner's metrics to the page. Those that Kafka also has mean the same."""
+    """Add the cleaner's metrics to the page. Metrics that Kafka also has mean the same as there."""
     _add_counts(metrics, cleaner)
     counts = cleaner.counts
     metrics.gauge(

@@ -37,6 +37,6 @@ class CleanerCounts:
         self.max_dirty_ratio = 0.0
         """The dirty part of the dirtiest log at that check."""
         self.max_overdue_ms = 0
-        """How long the cleaning of the most overdue log was late at that check."""
+        """How late the most overdue log was at that check."""
         self.last_rounds: dict[int, LastRound] = {}
         """By task."""

@@ -28,7 +28,7 @@ def replica_config(settings: Settings) -> ReplicaConfig:
 
 
 def fetch_limits(settings: Settings) -> FetchLimits:
-    """For the fetching from leaders."""
+    """For fetching from leaders."""
     return FetchLimits(
         max_wait_ms=settings.int("replica.fetch.wait.max.ms"),
         min_bytes=settings.int("replica.fetch.min.bytes"),

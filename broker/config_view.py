@@ -1,4 +1,4 @@
-"""The configuration in effect on this broker: its file, overridden by what requests have set (KIP-226).
+"""The configuration in effect on this broker: its file, overridden by dynamic configuration (KIP-226).
 
 The first of these that exists is the value in effect: set for the topic, set for this broker, set as the default of all
 brokers, in this node's properties file, the built-in default. The cluster's image has the values that requests have
@@ -35,7 +35,7 @@ _SYNONYMS: Final = (
 """Several names of the same broker setting. The first one takes precedence."""
 
 _NO_WAY_BACK: Final = frozenset({"log.flush.scheduler.interval.ms"})
-"""A synonym of another setting that has no synonym itself."""
+"""Settings that are a synonym of another setting, but have no synonym themselves."""
 
 _BROKER_ID: Final = re.compile(r"[+-]?0*[0-9]{1,10}")
 
@@ -51,7 +51,7 @@ CORDONED: Final = "cordoned.log.dirs"
 
 def dynamic_broker_configs() -> frozenset[str]:
     """The broker settings that requests may change: the defaults for topics, which disks take new replicas, and those
-    that the broker takes over while it runs.
+    that the broker can apply while it runs.
     """
     defaults = {config.synonyms[0][0] for config in topic_configs().values() if config.synonyms}
     return frozenset({*defaults, CORDONED, *CHANGEABLE})
@@ -73,7 +73,7 @@ class ConfigView:
 
     @property
     def configs(self) -> ConfigsImage:
-        """The settings that requests have made, in the newest image."""
+        """The values that requests have set, in the newest image."""
         return self._image().configs
 
     def broker_configs(self) -> BrokerConfigs:
@@ -82,7 +82,7 @@ class ConfigView:
         return BrokerConfigs(configs.of_broker(self.broker_id), configs.of_all_brokers(), self._static)
 
     def check_cordoned(self, name: str, value: str) -> None:
-        """ValueError for log directories to be cordoned that this broker has not."""
+        """Raises ValueError if a directory to be cordoned is not one of this broker's log directories."""
         known = {"", "*", *map(os.path.abspath, own_log_directories(self._settings))}
         unknown = set(value.split(",")) - known if name == CORDONED else set()
         if unknown:
@@ -122,7 +122,7 @@ class ConfigView:
         """All places where this broker's setting has a value, as DescribeConfigs lists them. The one in effect comes
         first.
 
-        If the value in effect has another name of the setting, it is left out, as in Kafka.
+        If the value in effect is set under another name of the setting, it is left out, as in Kafka.
         """
         found = list(self._places(name))
         while found and found[0][0] != name:
@@ -174,12 +174,12 @@ def _default_text(definition: Definition) -> str | None:
 
 
 def definition_of(name: str) -> Definition | None:
-    """The definition of a broker's setting, also of a single listener's. None if it is unknown."""
+    """The definition of a broker's setting, including per-listener settings. None if it is unknown."""
     definitions = node_definitions()
     if not name.startswith(OF_LISTENER):
         return definitions.get(name)
     _, _, own = name.removeprefix(OF_LISTENER).partition(".")
-    return definitions.get(own) or definitions.get(own.partition(".")[2])  # the latter: behind a mechanism of SASL
+    return definitions.get(own) or definitions.get(own.partition(".")[2])  # or after a SASL mechanism's name
 
 
 def is_secret(name: str) -> bool:

@@ -2,12 +2,12 @@
 
 The channel keeps one connection to the leader of the metadata quorum, and can send several requests at a time. If a
 request fails because the controller has moved, cannot be reached or is no longer active, it is sent again after a
-pause, until it gets a final answer or the time is over. So a caller gets the active controller's answer, or
+pause, until it gets a final answer or times out. So a caller gets the active controller's answer, or
 `ControllerUnavailable`.
 
-So a controller may get a request twice. This is harmless for all requests that are sent here: AlterPartition carries
-epochs, a lost block of producer ids is simply not used, and a forwarded request has an id by which the controller
-recognises it.
+A controller may therefore get a request twice. This is harmless for all requests that are sent here: AlterPartition
+carries epochs, a lost block of producer ids is simply not used, and a forwarded request has an id by which the
+controller recognises it.
 """
 
 from __future__ import annotations
@@ -68,9 +68,9 @@ class ControllerChannel:
         connect_timeout: float = 10.0,
         is_hopeless: Callable[[], bool] = lambda: False,
     ) -> None:
-        """`nursery` runs the connection's reader. `is_hopeless` says whether clients should rather ask another broker.
+        """`nursery` runs the connection's reader. `is_hopeless` says whether clients had better ask another broker.
 
-        Times are in seconds: for one attempt to be answered, for all attempts together, and for one attempt to connect.
+        The timeouts, in seconds, limit the answer to one attempt, all attempts together, and one attempt to connect.
         """
         self._network = network
         self._locate = locate

@@ -1,8 +1,8 @@
 """Log directories of replicas that the broker has not yet reported to the controller (KIP-858).
 
-The disks decide: if a replica's log is in another directory than the metadata say, the broker tells the controller. So
-nothing has to be remembered over a restart, and nothing is sent while both agree. What the controller did not accept is
-sent again, after a pause that grows while whole requests fail.
+The disks are authoritative: if a replica's log is not in the directory that the metadata names, the broker tells the
+controller. So nothing has to be remembered across a restart, and nothing is sent while both agree. Assignments that the
+controller did not accept are sent again, after a pause that grows while whole requests fail.
 
 If a log is gone, this is reported before a new one is created (`emptied_replicas`). The directory alone does not tell
 the controller whether a replica is empty or has committed records.
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
 
 MOST_IN_REQUEST: Final = 2250
-"""Replicas named in one request, as with Kafka."""
+"""The most replicas in one request, as in Kafka."""
 MIN_PAUSE: Final = 0.1
 """Seconds to wait for more assignments before a request is sent."""
 MAX_PAUSE: Final = 10.0
@@ -51,7 +51,7 @@ class DirectoryAssignments:
         return len(self._ready.keys() | self._in_flight.keys())
 
     def assign(self, partition: PartitionKey, directory_id: bytes) -> None:
-        """This broker's replica is in this directory, and the metadata name another one."""
+        """This broker's replica is in this directory, and the metadata names another one."""
         if self._in_flight.get(partition) != directory_id:
             self._ready[partition] = directory_id
         else:
@@ -107,9 +107,9 @@ def emptied_replicas(
 ) -> list[PartitionKey]:
     """The partitions whose replica on this broker was lost with its disk.
 
-    `directories` are the ids of all log directories. All of them must work, because the log may be in one that does
-    not. If a log is missing from a directory that was not replaced, it was never written to, or it was lost in a power
-    cut. That is an unclean shutdown, which the metadata already take into account.
+    `directories` are the ids of all log directories. All of them must work, because the log may be in a failed one. If
+    a log is missing from a directory that was not replaced, it was never written to, or it was lost in a power cut.
+    That is an unclean shutdown, which the metadata already takes into account.
     """
     return [
         partition.key

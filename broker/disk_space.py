@@ -1,13 +1,14 @@
-"""Keeps disks from filling up: what may wait is not written while a log directory has little room.
+"""Keeps disks from filling up: writes that can wait are held back while a log directory is low on space.
 
-A full disk would take its directory offline, with everything in it. So `barnabas.log.min.free.bytes` stay free:
+A full disk would take its directory offline, with everything in it. So the broker keeps `barnabas.log.min.free.bytes`
+free:
 
 - below that, clients' records are refused, before anything is written;
 - below half of it, replicas stop copying their leaders, and coordinators and the cleaner stop writing;
-- the rest is for the metadata log, for checkpoints, and for whatever makes room again.
+- the rest is for the metadata log, for checkpoints, and for anything that frees space.
 
-Reading, deleting and retention always go on. Clients are told NOT_ENOUGH_REPLICAS, with the directory in the text: of
-the errors after which nothing was written, it is the one after which every client tries again. (Sarama gives up after
+Reads, deletions and retention always continue. Clients get NOT_ENOUGH_REPLICAS, with the directory in the message.
+Among the errors that mean nothing was written, it is the one that every client retries. (Sarama gives up after
 KAFKA_STORAGE_ERROR.)
 """
 
@@ -31,12 +32,12 @@ _LOOK_SECONDS: Final = 1.0
 
 
 class Room:
-    """The room on one disk, as far as it was looked at. A core; sizes in bytes, times in seconds."""
+    """The free space on one disk, as last measured. A core; sizes are in bytes, times in seconds."""
 
     __slots__ = ("_configured", "_look_at", "free", "kept_free")
 
     def __init__(self, configured: int | None) -> None:
-        """`configured`: how much is to stay free; None: 1 GiB, or 5 % of a small disk."""
+        """`configured`: the bytes to keep free. None means 1 GiB, or 5 % of a small disk."""
         self._configured: Final = configured
         self._look_at = 0.0
         self.free = 0
@@ -47,7 +48,7 @@ class Room:
         return now >= self._look_at or not self.fits(size, by_client=by_client)
 
     def seen(self, total: int, free: int, now: float) -> None:
-        """The disk was looked at."""
+        """Record a new measurement of the disk."""
         self.free = free
         self.kept_free = (
             min(MOST_KEPT_FREE, int(total * SHARE_KEPT_FREE)) if self._configured is None else self._configured
@@ -55,16 +56,16 @@ class Room:
         self._look_at = now + _LOOK_SECONDS
 
     def fits(self, size: int, *, by_client: bool) -> bool:
-        """Whether so much may be written, by a client or by the cluster itself."""
+        """Whether this much may be written, by a client or by the cluster itself."""
         return self.free - size >= (self.kept_free if by_client else self.kept_free // 2)
 
     def wrote(self, size: int) -> None:
-        """So much is about to be written."""
+        """This much is about to be written."""
         self.free -= size
 
 
 class DiskSpace:
-    """The shell: looks at disks when it must, and says once what is the matter."""
+    """The shell: measures disks when needed, and logs each problem once."""
 
     def __init__(self, min_free: int | None, clock: Callable[[], float]) -> None:
         self._min_free = min_free
@@ -73,19 +74,19 @@ class DiskSpace:
         self._full: set[str] = set()
 
     def keep_free(self, min_free: int | None) -> None:
-        """Keep so much free from now on. None: as much as by default."""
+        """Keep this many bytes free from now on. None means the default."""
         self._min_free = min_free
         self._rooms.clear()
 
     def may_write(self, disk: Disk, size: int, *, by_client: bool = False) -> bool:
-        """Whether so many bytes may be written now; if so they are taken for written."""
+        """Whether this many bytes may be written now. If so, they are counted as written."""
         fits = self.has_room(disk, size, by_client=by_client)
         if fits:
             self._rooms[disk.directory].wrote(size)
         return fits
 
     def has_room(self, disk: Disk, size: int, *, by_client: bool = False) -> bool:
-        """Whether so many bytes may be written now."""
+        """Whether this many bytes may be written now."""
         room = self._rooms.get(disk.directory)
         if room is None:
             room = self._rooms[disk.directory] = Room(self._min_free)
@@ -94,7 +95,7 @@ class DiskSpace:
             try:
                 room.seen(*disk.space(), now)
             except StorageError:
-                return True  # the write itself meets what is wrong, and takes the directory offline
+                return True  # the write will hit the error and take the directory offline
             self._tell(disk.directory, room, size if by_client else 0)
         return room.fits(size, by_client=by_client)
 
@@ -108,13 +109,13 @@ class DiskSpace:
             )
 
     def is_full(self, total: int, free: int) -> bool:
-        """Whether a disk with so much room takes no records of clients."""
+        """Whether a disk with this much free space refuses clients' records."""
         room = Room(self._min_free)
         room.seen(total, free, 0.0)
         return not room.fits(0, by_client=True)
 
     def _tell(self, directory: str, room: Room, size: int) -> None:
-        """`size`: of the records that a client sends. Small ones may still fit where these do not."""
+        """`size` is the size of a client's records. Smaller ones may still fit when these do not."""
         if not room.fits(size, by_client=True) and directory not in self._full:
             self._full.add(directory)
             log.error(

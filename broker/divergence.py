@@ -1,12 +1,13 @@
-"""Finds where the logs of a leader and of a reader part (KIP-320, KIP-595). A lost leader may have written records that
-nobody else has.
+"""Finds where a reader's log diverges from the leader's (KIP-320, KIP-595).
+
+A lost leader may have written records that no other replica has.
 
     reader                                  leader
     Fetch at 7, last record of epoch 3  ->  `diverging_epoch`: epoch 3 ended at 5 here
     `shared_end`: cut the log at 5      <-  (3, 5)
     Fetch at 5
 
-If a follower does not know the epoch that the leader names, it cuts its log to the end of its next older one, and
+If a follower does not know the epoch that the leader names, it truncates its log to the end of its next older one, and
 asks again.
 """
 
@@ -39,7 +40,7 @@ def diverging_epoch(log: PartitionLog, last_fetched_epoch: int, fetch_offset: in
 
 
 def shared_end(log: PartitionLog, epoch: int, end_offset: int) -> int:
-    """The end of what this log may share with its leader's, which has nothing of `epoch` beyond `end_offset`."""
+    """The end of the part that this log may share with the leader's, where `epoch` ends at `end_offset`."""
     own_epoch, own_end = log.end_offset_for_epoch(epoch)
     if own_epoch == epoch:
         own_end = min(own_end, end_offset)

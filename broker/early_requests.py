@@ -1,13 +1,13 @@
-"""Holds requests that come before the broker can answer them, for no longer than every client waits.
+"""Holds requests that arrive before the broker can answer them, but not beyond any client's timeout.
 
 A client that starts together with the cluster connects as soon as a port is open. If it is refused, it may stay away
 for up to ten seconds. If it hears of a cluster without brokers, it may never ask again. So a broker accepts connections
 from its start and answers ApiVersions. It holds all other requests until it can answer them:
 
-    logins                              until this broker has caught up with the metadata, which have the passwords:
+    logins                              until this broker has caught up with the metadata, which has the passwords:
                                         `let_in`
     requests for the list of brokers    until this broker has caught up with the metadata, and the brokers that start
-                                        together with it are there: `tell_of_brokers`
+                                        together with it are up: `tell_of_brokers`
     all others                          until its replicas are open: `serve_all`
 
 Then the handlers get the requests in the order in which they came. If a request has waited for `patience` seconds, the
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 PATIENCE: Final = 5.0
 MAX_BYTES: Final = 64 * 1024 * 1024
 _OVERHEAD_BYTES: Final = 1024
-"""The approximate memory of a small request besides its frame."""
+"""The approximate memory that a small request takes besides its frame."""
 _LOGINS: Final = (ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE)
 _SETTLING_SECONDS: Final = 2.0
 """How long brokers that start together wait for each other before they list the cluster's brokers to clients."""
@@ -65,7 +65,7 @@ class EarlyRequests:
         patience: float = PATIENCE,
         max_bytes: int = MAX_BYTES,
     ) -> None:
-        """`telling` are the APIs whose answers list brokers, and which need no replicas."""
+        """`telling` are the APIs that list brokers in their answers and need no replicas."""
         self._table = table
         self._timers = timers
         self._patience = patience
@@ -158,8 +158,8 @@ def _give(held: _Held) -> None:
 
 
 async def tell_once_settled(early: EarlyRequests, cache: MetadataCache, broker_id: int) -> None:
-    """This broker has caught up. Answer requests for the list of brokers once all brokers are there that start together
-    with it, or after a moment if at least one is.
+    """This broker has caught up. Answer requests for the broker list once all brokers that start together with it are
+    up, or after a moment if at least one is.
     """
     with trio.move_on_after(_SETTLING_SECONDS):
         await cache.wait_until(lambda image: not cache.is_settling(broker_id))

@@ -1,15 +1,16 @@
-"""Incremental fetch sessions, the server's side (KIP-227), and which partitions of a session have news.
+"""Incremental fetch sessions, the server's side (KIP-227), and tracking of the partitions that have changed.
 
-A client names its partitions once. After that it sends only its changes, and gets only what has changed. Each
-incremental fetch must carry the next session epoch.
+A client names its partitions once. After that it sends only its changes, and gets only the partitions that have
+changed. Each incremental fetch must carry the next session epoch.
 
-A fetch looks only at partitions that may have news. This goes beyond the KIP. The roaring bitmap `news` has these
-partitions. A partition enters it when a request names it, or when it changes. It leaves it when an answer has nothing
-more to report: no error, no records to send, and the high watermark is known to the client. From then on the partition
-reports its next change. A partition whose records were sent stays in, because the client may ask again from the same
-position. So thousands of idle partitions cost a fetch nothing, and the answer is the same as if all had been examined.
+A fetch checks only partitions that may have something new to report. This goes beyond the KIP. The roaring bitmap
+`news` has these partitions. A partition enters it when a request names it, or when it changes. It leaves when an answer
+has nothing more to report: no error, no records to send, and the high watermark is known to the client. From then on
+the partition reports its next change. A partition whose records were sent stays in, because the client may ask again
+from the same position. So thousands of idle partitions cost a fetch nothing, and the answer is the same as if all had
+been examined.
 
-The bitmap has *places*, and iterates in their order. A partition whose records were sent gets a new place behind all
+The bitmap has *places*, and iterates in their order. A partition whose records were sent gets a new place after all
 others. So if a fetch's size limit leaves partitions out, they come first next time.
 
 A fetch without a session uses the same class for one request, and so does the first fetch of a session. The id is then
@@ -48,10 +49,10 @@ def next_epoch(epoch: int) -> int:
 
 
 class Waiter(Protocol):
-    """A fetch that waits for news."""
+    """A fetch that waits for new data."""
 
     def wake(self) -> None:
-        """A partition of the session has changed: look at it again soon."""
+        """A partition of the session has changed: check it again soon."""
         ...
 
     def answer_now(self) -> None:
@@ -111,11 +112,11 @@ class SessionPartition:
         self.partition: Partition | None = None
         """The partition on this broker when it was last looked up. None: look it up."""
         self.has_changed = False
-        """Whether the partition has changed since the last look."""
+        """Whether the partition has changed since it was last checked."""
         self.update(wanted)
 
     def update(self, wanted: WantedPartition) -> None:
-        """Take over the request's parameters."""
+        """Adopt the request's parameters."""
         self.fetch_offset = wanted.fetch_offset
         self.max_bytes = wanted.partition_max_bytes
         # A negative epoch means that the client does not know it.
@@ -123,10 +124,10 @@ class SessionPartition:
         self.last_fetched_epoch = max(wanted.last_fetched_epoch, -1)
         self.log_start_offset = wanted.log_start_offset
         self.named = True
-        """Whether the latest request named this partition, and no fetch has looked at it since."""
+        """Whether the latest request named this partition, and no fetch has checked it since."""
 
     def changed_now(self) -> None:
-        """The partition has news. A waiting fetch must look at it."""
+        """The partition has changed. A waiting fetch must check it."""
         session = self.session
         self.has_changed = True
         session.news.add(self.place)
@@ -185,7 +186,7 @@ class FetchSession:
         self.fetcher_epoch = -1
         """The broker epoch of the follower."""
         self.acls: object = None
-        """The ACLs of the last fetch. If there are others, every partition is looked at again."""
+        """The ACLs of the last fetch. If they change, every partition is checked again."""
         self.created_at = self.last_used_at = 0.0
         self.cached_size = 0
         self.partitions: dict[PartitionKey, SessionPartition] = {}
@@ -198,7 +199,7 @@ class FetchSession:
         return f"session {self.id} epoch {self.epoch}: {len(self.news)} of {len(self.partitions)} partitions have news"
 
     def want(self, topic: TopicKey, wanted: WantedPartition) -> None:
-        """A request names this partition: add it, or update its position. The next answer looks at it in any case."""
+        """A request names this partition: add it, or update its position. The next fetch always checks it."""
         partition = self.partitions.get((topic, wanted.partition))
         if partition is None:
             partition = SessionPartition(self, topic, wanted, self._new_place())
@@ -217,13 +218,13 @@ class FetchSession:
             partition.let_go()
 
     def look_at_all(self) -> None:
-        """Look at every partition, as if the request had named them all."""
+        """Check every partition, as if the request had named them all."""
         for partition in self.partitions.values():
             partition.named = True
             self.news.add(partition.place)
 
     def to_look_at(self) -> Iterator[SessionPartition]:
-        """The partitions with news, those first that have waited longest. They may change while the caller iterates."""
+        """The partitions to check, the longest waiting first. The set may change while the caller iterates."""
         by_place = self._by_place
         return (by_place[place] for place in list(self.news))
 
@@ -240,7 +241,7 @@ class FetchSession:
         """Decide whether this partition belongs in the answer. In an `incremental` answer it may be left out.
 
         `urgent`: it belongs in the answer in any case (a diverging epoch, a preferred read replica). `quiet`: nothing
-        is left to report until the partition changes. After an incremental answer with records the partition waits
+        is left to report until the partition changes. After an incremental answer with records the partition moves
         behind the others.
         """
         error = told.error_code != ErrorCode.NONE
@@ -284,7 +285,7 @@ class FetchSession:
     def _number_anew(self) -> None:
         """Places have 32 bits, and each answer with records uses one.
 
-        After some billions they start again, in the same order.
+        After a few billion they are renumbered, in the same order.
         """
         in_order = [self._by_place[place] for place in sorted(self._by_place)]
         news = {id(self._by_place[place]) for place in self.news}
@@ -311,7 +312,7 @@ class FetchContext:
 
     @property
     def is_incremental(self) -> bool:
-        """Whether partitions without news are left out of the answer."""
+        """Whether partitions without changes are left out of the answer."""
         return self.request_epoch > INITIAL_EPOCH and self.session.id != NO_SESSION
 
     def check_epoch(self) -> None:
@@ -335,9 +336,9 @@ class FetchContext:
 class FetchSessionCache:
     """The sessions of this broker, at most `max_sessions`. Times are in seconds.
 
-    If there is no room, a session is removed that was not used for `eviction_after` seconds. If there is none, a
-    smaller or less privileged session of at least that age goes. For a follower, a younger session of a consumer may go
-    too. Otherwise the client gets no session, and names all partitions in every fetch.
+    If the cache is full, a session that was unused for `eviction_after` seconds is evicted. Failing that, a smaller or
+    less privileged session of at least that age is evicted. A follower may also evict a younger session of a consumer.
+    Otherwise the client gets no session, and names all partitions in every fetch.
     """
 
     def __init__(self, max_sessions: int, new_id: Callable[[], int], eviction_after: float = 120.0) -> None:

@@ -1,10 +1,10 @@
 """A follower's fetches from one leader, and its handling of the answers: replication's client side (KIP-227, KIP-595).
 
-One `ReplicaFetcher` handles all partitions that this broker follows one leader for. It only decides: the driver owns
+One `ReplicaFetcher` handles all partitions that this broker fetches from one leader. It only decides: the driver owns
 the connection and the logs. The driver gets a request from `next_fetch`, sends it, and passes the answer to
 `handle_response`. This returns a list of outcomes. The driver applies each one to the partition's log, in order, and
 reports the new position (`advanced`, `delay`, `remove`). Then the next fetch goes out at once. Its offsets tell the
-leader what this broker has now.
+leader how far this broker's logs reach.
 
 These rules hold:
 
@@ -12,8 +12,8 @@ These rules hold:
   leader epoch. If the partition was removed, truncated or has a new epoch, the answer is dropped.
 - Truncation comes before data. If an answer has a diverging epoch, its records are never appended, and its high
   watermark is ignored.
-- A request names only the partitions that have changed, and the leader looks only at partitions with news. A partition
-  without news costs nothing on either side.
+- A request names only the partitions that have changed, and the leader checks only partitions with something new. An
+  idle partition costs nothing on either side.
 - After an error a partition waits, longer each time up to `max_backoff`, while the others go on. A partition that the
   leader fenced waits until the metadata log has its new epoch.
 
@@ -55,7 +55,7 @@ class FetchLimits:
 class Fetched:
     """The leader sent the next records, or none.
 
-    Append them, then take over the leader's offsets. Report `advanced`.
+    Append them, then adopt the leader's offsets. Report `advanced`.
     """
 
     key: Key
@@ -78,9 +78,7 @@ class Diverged:
 
 @dataclass(frozen=True, slots=True)
 class OutOfRange:
-    """The leader has nothing at the log's end. Ask for the leader's offsets, start anew there, and report
-    `advanced`.
-    """
+    """The leader lacks the offset at this log's end. Ask for its offsets, restart there, and report `advanced`."""
 
     key: Key
     leader_epoch: int
@@ -88,7 +86,7 @@ class OutOfRange:
 
 @dataclass(frozen=True, slots=True)
 class Failed:
-    """The leader answered with an error. It was handled already, and is only returned for the log."""
+    """The leader answered with an error. It was handled already, and is returned only for logging."""
 
     key: Key
     error: ErrorCode
@@ -179,7 +177,7 @@ class ReplicaFetcher:
         return self._changed.keys()
 
     def end_delays(self, now: float) -> None:
-        """Fetch those partitions again that were left out until now."""
+        """Resume fetching the partitions whose delay has expired."""
         while (until := self.next_deadline()) is not None and until <= now:
             key = heappop(self._delayed)[1]
             self._partitions[key].delayed_until = None
@@ -273,7 +271,7 @@ class ReplicaFetcher:
         return None if self._in_flight else self._make_request(broker_epoch, now)
 
     def nudge(self, broker_epoch: int, now: float) -> FetchRequest | None:
-        """A second request, if the one under way does not know the latest changes. Otherwise None."""
+        """A second request, if the one under way lacks the latest changes. Otherwise None."""
         self.end_delays(now)
         if len(self._in_flight) != 1 or self._session_epoch == INITIAL_EPOCH or not (self._changed or self._forgotten):
             return None
@@ -365,7 +363,7 @@ class ReplicaFetcher:
         ]
 
     def _start_over(self, session_id: int) -> None:
-        """The next fetch opens a new session, and closes `session_id` if that is one."""
+        """The next fetch opens a new session, and closes `session_id` if it is a real session."""
         self._session_id = session_id
         self._session_epoch = INITIAL_EPOCH
         self._forgotten.clear()

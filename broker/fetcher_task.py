@@ -1,7 +1,7 @@
-"""Follows other brokers: one task and one connection for each broker that leads partitions followed here.
+"""Follows other brokers: one task and one connection for each leader that this broker fetches from.
 
-Replicas that are not in sync have a second one, with small answers. They may have gigabytes to copy, and producers wait
-for the others.
+Replicas that are not in sync use a second task and connection, with small answers. They may have gigabytes to copy,
+while producers are waiting for the in-sync replicas.
 
 The task drives a `ReplicaFetcher`: it sends the core's requests, applies the outcomes to the logs, and sends the next
 fetch at once. With `flush.messages=1` it first waits until the new records are synced, because the next fetch tells the
@@ -41,7 +41,7 @@ _EARLIEST_LOCAL: Final = -4
 _MIN_RECONNECT: Final = 0.02
 _MAX_RECONNECT: Final = 1.0
 _CATCH_UP_BYTES: Final = 1 << 20
-"""In one answer to replicas that are not in sync, unless its first batch is larger."""
+"""The size limit of an answer for replicas that are not in sync, unless its first batch is larger."""
 
 
 class ReplicaFetchers:
@@ -60,8 +60,8 @@ class ReplicaFetchers:
         request_timeout: float = 30.0,
         connect_timeout: float = 10.0,
     ) -> None:
-        """`address_of` returns the address of a broker for other brokers, if it is known. `lost_leaders` hears of
-        broken connections. Times are in seconds.
+        """`address_of` returns a broker's inter-broker address, if it is known. `lost_leaders` is notified of broken
+        connections. Times are in seconds.
         """
         self.manager: Final = manager
         self.network: Final = network
@@ -290,7 +290,7 @@ class LeaderFetcher:
         self._tell("partition cannot be fetched", NOT_A_NODE if is_refused else failed.error.name)
 
     def _tell(self, event: str, reason: str) -> None:
-        """Log it once, and not for each partition and each attempt, until there are answers without a failure."""
+        """Log a failure once, not for each partition and attempt. An answer without failures resets this."""
         if (event, reason) not in self._troubles:
             self._troubles.add((event, reason))
             log.info(event, leader=self.leader_id, reason=reason)
@@ -337,7 +337,7 @@ class LeaderFetcher:
             self._throttle(partition, size)
 
     def _throttle(self, partition: Partition, size: int) -> None:
-        """Where a limit counts for what is fetched, wait until it allows more."""
+        """If a throttle applies to the fetched data, wait until it allows more."""
         if self._manager.config.broker_id in partition.follower.isr:
             return
         throttle, now = self._manager.throttles.for_fetching(partition), trio.current_time()
@@ -347,7 +347,7 @@ class LeaderFetcher:
                 self._core.pause(partition.key, now + pause)
 
     def _hold_back(self) -> None:
-        """Leave out partitions for which a limit still allows nothing."""
+        """Leave out partitions whose throttle still allows nothing."""
         if self.in_sync:
             return
         now = trio.current_time()
@@ -368,7 +368,7 @@ class LeaderFetcher:
             self._nudge()
 
     async def _start_anew(self, outcome: OutOfRange, connection: ClientConnection) -> None:
-        """The leader has nothing at this log's end.
+        """The leader does not have the offset at this log's end.
 
         If the leader's log ends earlier, truncate to its end. Otherwise start where the leader's log starts.
         """

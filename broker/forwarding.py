@@ -45,7 +45,7 @@ class Origin:
 
     @classmethod
     def of(cls, request: Request) -> Origin:
-        """The sender of this request. No client passes for a broker, whatever it is called."""
+        """The sender of this request. A client never counts as a broker, whatever its name."""
         header, principal = request.header, request.principal
         if principal.type == BROKER:
             principal = ANONYMOUS
@@ -111,7 +111,7 @@ class UnsupportedByController(Exception):
 
 
 def address_bytes(host: str) -> bytes:
-    """An IP address as four or sixteen bytes. Connections in memory have none, and get the loopback address."""
+    """An IP address as four or sixteen bytes. In-memory connections have no address, and get the loopback address."""
     try:
         address = ipaddress.ip_address(host.partition("%")[0])
     except ValueError:

@@ -2,7 +2,7 @@
 
 For example, group `billing` has committed 90 in `orders-0`, and consumers may read up to 100: its lag is 10 records. A
 group's coordinator knows the first number, and the partition's leader the second. So this broker asks the leaders of
-all partitions in which its groups have committed offsets. It does so only while somebody requests the page.
+all partitions in which its groups have committed offsets. It does so only while the page is being scraped.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ log = get_logger(__name__)
 
 REFRESH_SECONDS: Final = 10.0
 _WATCHED_SECONDS: Final = 120.0
-"""The page counts as watched for so long after a request."""
+"""The page counts as watched for this long after a request."""
 _CONSUMER: Final = -1
 _LATEST: Final = -1
 
@@ -53,7 +53,7 @@ def lags_of(committed: Iterable[tuple[str, str, int, int]], ends: Mapping[_Place
 
 
 def largest(lags: _Lags, count: int) -> _Lags:
-    """At most so many of them, and fewer if the names of groups and topics are long."""
+    """The largest lags, at most this many, and fewer if the names of groups and topics are long."""
     found = heapq.nlargest(count, lags.items(), key=lambda item: item[1])
     return dict(that_fit(found, count, lambda item: sum(map(len, item[0]))))
 
@@ -69,7 +69,7 @@ class GroupLags:
         clock: Callable[[], float],
         most_shown: int,
     ) -> None:
-        """`most_shown`: pairs of a group and a topic. `clock` returns seconds."""
+        """`most_shown` limits the pairs of group and topic. `clock` returns seconds."""
         self._groups = groups
         self._cache = cache
         self._peers = peers

@@ -10,7 +10,7 @@ from barnabas.server.endpoints import ListenerAddress
 
 @dataclass(frozen=True, slots=True)
 class BrokerHandle:
-    """A broker that has bound its listeners. `ready` tells whether it serves, and `wait_ready` waits for that."""
+    """A broker that has bound its listeners. `ready` says whether it serves, and `wait_ready` waits for that."""
 
     broker_id: int
     cluster_id: str
@@ -23,4 +23,4 @@ class BrokerHandle:
     missing: Callable[[], Sequence[str]]
     """The reason why the broker is not ready yet."""
     has_opened_logs: Callable[[], bool]
-    """Before that the process can end without harm."""
+    """Until this is true, the process can exit without harm."""

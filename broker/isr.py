@@ -10,7 +10,7 @@ controller has committed, and the one that it has proposed, if a change is under
   members of both versions. So if the controller commits a new member but its answer is lost, the member already has
   everything below the high watermark.
 - If the result of a change is unknown, the proposal stands until the metadata log has a later partition epoch. This
-  happens after an unclear error, or when the controller was replaced. The leader withdraws the proposal only if the
+  happens after an ambiguous error, or when the controller was replaced. The leader withdraws the proposal only if the
   controller says that it refused the change, and that the epoch was right.
 
 A follower is *caught up* if its log ends where the leader's does, or did so at most `lag_max` seconds ago.
@@ -60,8 +60,8 @@ class FollowerProgress:
     def start_epoch(self, leader_end_offset: int, now: float, *, in_sync: bool, new_leader: bool) -> None:
         """A leader epoch begins.
 
-        Members of the ISR have until the lag limit to fetch. The others must catch up first, and show again what they
-        hold: such a replica may have been removed, with its log, and added again.
+        Members of the ISR have until the lag limit to fetch. The others must catch up first, and report their positions
+        again, because they may have been removed with their logs and then added back.
         """
         if new_leader or not in_sync:
             self.log_start_offset = UNKNOWN_OFFSET
@@ -100,9 +100,9 @@ class FollowerProgress:
 
 @dataclass(frozen=True, slots=True)
 class IsrChange:
-    """One proposal to the controller:
+    """One proposal to the controller.
 
-    The entry of an AlterPartition request. `isr` has pairs of broker id and broker epoch (-1: any).
+    It is one entry of an AlterPartition request. `isr` has pairs of broker id and broker epoch (-1: any).
     """
 
     topic_id: bytes
@@ -136,9 +136,9 @@ class Isr:
         return self.committed if self.proposed is None else self.committed | self.proposed
 
     def propose(self, members: frozenset[int]) -> Isr:
-        """With a proposed change to `members`."""
+        """This state with a proposed change to `members`."""
         return Isr(self.committed, members)
 
     def withdraw(self) -> Isr:
-        """Without the change: the controller has not made it, and never will."""
+        """This state without the change, which the controller has not made and never will."""
         return Isr(self.committed)

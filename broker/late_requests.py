@@ -1,8 +1,8 @@
-"""Requests that members sent while this broker stood still.
+"""Requests that members sent while this broker was stalled.
 
-These requests have waited in sockets. They only show that a member was alive when it sent them. If it is gone, its
-connection is found to be closed after the request. Then the member gets no new session, only the time to make contact
-again (`replicated/contact.py`).
+These requests have waited in sockets. They only show that a member was alive when it sent them. If the member is gone,
+the broker finds its connection closed right after the request. Then the member gets no new session, only the time to
+make contact again (`replicated/contact.py`).
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class LateRequests:
     def __init__(self, coordinators: Coordinators[GroupCoordinator]) -> None:
         self._coordinators: Final = coordinators
         self._heard: Final[dict[tuple[str, str], Connection]] = {}
-        """By group and member: the connection of the member's last request since the broker went on."""
+        """By group and member: the connection of the member's last request since the broker resumed."""
 
     def noting(self, handle: Callable[[Request[Any]], None]) -> Callable[[Request[Any]], None]:
         """The same handler, for requests from members of a group.

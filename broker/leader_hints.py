@@ -1,6 +1,4 @@
-"""Names the new leader in the error to a client that asked the wrong broker (KIP-951), which saves a request for
-metadata.
-"""
+"""Names the new leader in the error for a client that asked the wrong broker, saving a Metadata request (KIP-951)."""
 
 from __future__ import annotations
 

@@ -159,7 +159,7 @@ class BrokerLifecycle:
         self._send_soon(now)
 
     def stay_fenced(self, stays: bool, now: float) -> None:
-        """Ask the controller to fence this broker, or to end that."""
+        """Ask the controller to keep this broker fenced, or withdraw that request."""
         if stays != self._stays_fenced:
             self._stays_fenced = stays
             self._send_soon(now)
@@ -176,12 +176,12 @@ class BrokerLifecycle:
         self._send_soon(now)
 
     def addresses_changed(self, now: float) -> None:
-        """Clients and other brokers reach this one at other addresses. It registers again with them."""
+        """The broker's advertised addresses have changed, so it registers again."""
         self._must_update = True
         self._send_soon(now)
 
     def beat_soon(self, now: float) -> None:
-        """The controller waits for the content of the next heartbeat."""
+        """Send the next heartbeat soon, because the controller is waiting for its content."""
         if self._registered:
             self._send_soon(now)
 
@@ -255,7 +255,7 @@ class BrokerLifecycle:
         if error is ErrorCode.INCONSISTENT_CLUSTER_ID:
             self.fail("the controllers belong to another cluster than this broker's directories (meta.properties)")
         elif error is not ErrorCode.NONE and self._registered:
-            self._schedule(now)  # only an update was refused, and the registration is as it was
+            self._schedule(now)  # only an update was refused; the registration still stands
         elif error is not ErrorCode.NONE:
             self._last_error = error
             self._retry(now)
@@ -275,7 +275,7 @@ class BrokerLifecycle:
             self._registered = False
             self.fenced = True
             if self.state is BrokerState.STARTING:
-                # Another process may have taken the id and keep it. This one must not wait for ever.
+                # Another process may have taken the id for good. This one must not wait for ever.
                 self._registration_deadline = now + self._registration_timeout
             self._retry(now)
         elif answer.error is not ErrorCode.NONE:
@@ -295,9 +295,7 @@ class BrokerLifecycle:
             self._retry(now)
 
     def handle_connection_lost(self, now: float) -> None:
-        """The connection with the heartbeats has closed. Without a new one at once the controller fences this
-        broker.
-        """
+        """The heartbeat connection has closed. Unless the broker reconnects at once, the controller fences it."""
         self._forget_request()
         if self.state is not BrokerState.SHUTTING_DOWN:
             if self._failures == 0:

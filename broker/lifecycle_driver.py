@@ -84,7 +84,7 @@ class LifecycleDriver:
         load: Callable[[int], Heartbeat.LoadPart | None] = lambda _: None,
     ) -> None:
         """`metadata_offset` returns the offset up to which the metadata log was applied, `cordoned` the ids of the log
-        directories that take no new replicas. `load` returns the part of the report on its load that begins with this
+        directories that take no new replicas. `load` returns the part of the load report that begins with this
         partition. `request_timeout` is in seconds.
         """
         self.core: Final = core
@@ -140,7 +140,7 @@ class LifecycleDriver:
         self._wake()
 
     def stay_fenced(self, stays: bool) -> None:
-        """Ask the controller to fence this broker, or to end that."""
+        """Ask the controller to keep this broker fenced, or withdraw that request."""
         self.core.stay_fenced(stays, trio.current_time())
         self._wake()
 
@@ -171,10 +171,10 @@ class LifecycleDriver:
             self._wake()
 
     def metadata_changed(self, image: MetadataImage, delta: MetadataDelta) -> None:
-        """Report progress at once where the controller waits for it.
+        """Report progress at once if the controller is waiting for it.
 
-        It lets a broker go on that has seen its own registration, and lets a broker stop once all others know the new
-        leaders.
+        The controller lets a starting broker proceed once that broker has seen its own registration. It lets a broker
+        stop once all others know the new leaders.
         """
         core = self.core
         has_caught_up = core.state is BrokerState.STARTING and image.offset >= core.broker_epoch >= 0
@@ -185,9 +185,9 @@ class LifecycleDriver:
             self._wake()
 
     def is_replaced(self, registration: BrokerRegistration | None) -> bool:
-        """Whether the metadata show that another process has taken this broker's id. If so, this process stops.
+        """Whether the metadata shows that another process has taken this broker's id. If so, this process stops.
 
-        Otherwise both brokers would act as the leader that the metadata name. A broker that is still starting has no
+        Otherwise both brokers would act as the leader that the metadata names. A broker that is still starting has no
         replicas yet, and registers again, because the other registration may be from its own previous process.
         """
         core = self.core

@@ -1,7 +1,8 @@
-"""Tells the controller how large and how busy the partitions are that this broker leads, for the balancer.
+"""Reports the size and traffic of the partitions that this broker leads to the controller, for the balancer.
 
-`protocol/broker_load.py` says how a report comes in parts. The rate of a partition follows from how far its log has
-grown since the report before. At the first question there is none, so the answer comes with the next heartbeat.
+`protocol/broker_load.py` says how a report comes in parts. A partition's rate is computed from the growth of its log
+since the previous measurement. When the controller first asks there is no previous measurement, so the report comes
+with the next heartbeat.
 """
 
 from __future__ import annotations
@@ -36,8 +37,8 @@ class LoadReports:
         clock: Callable[[], float],
         most: int = MOST_IN_A_PART,
     ) -> None:
-        """`partitions` are all replicas, topic by topic, and `directories` the log directories that work. `most`:
-        partitions in one part.
+        """`partitions` are all replicas, topic by topic, and `directories` the log directories that work. `most` limits
+        the partitions in one part.
         """
         self._partitions = partitions
         self._directories = directories
@@ -45,7 +46,7 @@ class LoadReports:
         self._most = most
         self._looked_at: float | None = None
         self._ends: dict[PartitionKey, int] = {}
-        """Where the logs of the replicas in sync ended then."""
+        """The log end offsets of the in-sync replicas at the last measurement."""
         self._report: list[_Load] = []
         self._capacity = 0
 
@@ -65,7 +66,7 @@ class LoadReports:
         )
 
     def _look(self) -> bool:
-        """Make a new report, if there was an earlier look."""
+        """Measure the logs, and make a new report if there was an earlier measurement."""
         now, before, ends = self._clock(), self._looked_at, self._ends
         in_sync = [
             partition
@@ -93,7 +94,7 @@ class LoadReports:
 
 
 def _written(partition: Partition, end: int | None) -> float:
-    """About how many bytes came since the log ended there: by the average size of the records that it has."""
+    """Estimate the bytes written since the log ended at `end`, from the average size of its records."""
     log = partition.log
     kept = log.log_end_offset - log.log_start_offset
     if end is None or not kept:
@@ -102,7 +103,7 @@ def _written(partition: Partition, end: int | None) -> float:
 
 
 def _size(directory: LogDirectory) -> int:
-    """The bytes of its file system. 0 if it does not answer: whoever writes there next finds out why."""
+    """The size of the directory's file system. 0 if the disk fails: the next write will find the error."""
     with suppress(StorageError):
         return directory.disk.space()[0]
     return 0

@@ -89,7 +89,7 @@ class LogCleaner:
         self._start_missing(nursery)
 
     def configure(self, config: CleanerConfig) -> None:
-        """Go on with other settings. Rounds that are under way keep their share of the memory."""
+        """Switch to new settings. Rounds that are under way keep their share of the memory."""
         self._config = config
         self._throttle = Throttle(config.bytes_per_second)
         if self._nursery is not None:
@@ -137,7 +137,7 @@ class LogCleaner:
         finally:
             self._under_way.pop(replica_log).set()
 
-    # Which
+    # Choosing a log
 
     def _choose(self) -> tuple[Partition, Dirt] | None:
         chosen: tuple[Partition, Dirt] | None = None
@@ -152,7 +152,7 @@ class LogCleaner:
         return chosen
 
     def _has_room(self, replica_log: PartitionLog) -> bool:
-        """Whether the disk has room for a cleaned segment, which is there beside the old ones for a while."""
+        """Whether the disk has room for a cleaned segment, which exists beside the old ones for a while."""
         size = min(replica_log.size, replica_log.config.segment_bytes)
         return self._manager.disk_space.has_room(replica_log.disk, size)
 
@@ -176,7 +176,7 @@ class LogCleaner:
         if active <= (replica_log.log_start_offset if cleaned is None else cleaned):
             return None
         if replica_log.recovery_point < active:
-            # Only durable records are cleaned, and for a short time nobody else may need the log to stay as it is.
+            # Only durable records are cleaned, and nothing else may flush this log soon.
             manager.flusher.sync_then(partition, lambda: None)
         try:
             return survey(replica_log, cleaned, partition.last_stable_offset, manager.wall_clock_ms())
@@ -255,7 +255,7 @@ class LogCleaner:
                 "records without a key removed", topic=partition.topic, partition=partition.index, records=done.keyless
             )
 
-    # What cannot be cleaned
+    # Uncleanable logs
 
     def _give_up(self, partition: Partition, error: Exception) -> None:
         self._uncleanable[partition.log] = partition
@@ -267,7 +267,7 @@ class LogCleaner:
             del self._uncleanable[gone]
 
     def uncleanable(self) -> dict[tuple[str, ...], tuple[int, int]]:
-        """By log directory: the number of logs that cannot be cleaned, and the bytes in them that should be."""
+        """By log directory: the number of logs that cannot be cleaned, and their bytes that are due for cleaning."""
         self._forget_gone()
         logs = self._manager.logs
         found: dict[tuple[str, ...], tuple[int, int]] = {(directory.path,): (0, 0) for directory in logs.directories}

@@ -78,8 +78,8 @@ class LogDirectories:
     def release(self, broker_epoch: int = -1) -> None:
         """Release the directories that are still locked. If nothing was opened, a clean shutdown stays marked.
 
-        `broker_epoch` is that of the registration that the controllers know by now, if there is one. They accept only a
-        mark with the last epoch.
+        `broker_epoch` is that of the broker's latest registration with the controllers, if there is one. They accept
+        only a mark with the last epoch.
         """
         for directory in self.logs.directories:
             was_clean = directory.clean and not self._loaded

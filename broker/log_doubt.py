@@ -2,10 +2,10 @@
 backup.
 
 Such metadata has old leaders, in-sync replicas and leader epochs. If brokers believed it, a replica that missed
-acknowledged records could lead, and the others would cut these records off. A leader epoch would also be used twice, so
-that different logs look equal. So a broker that notices this holds back all its replicas. They are *in doubt*: they
-neither lead nor follow. The broker asks the other replicas where their logs end. The replica with the best log claims
-the partition, in a leader epoch that no log knows, and the others follow it.
+acknowledged records could lead, and the others would truncate these records. A leader epoch would also be used twice,
+and different logs would look equal. So a broker that notices this holds back all its replicas. They are *in doubt*:
+they neither lead nor follow. The broker asks the other replicas where their logs end. The replica with the best log
+claims the partition, in a leader epoch that no log knows, and the others follow it.
 
 These rules hold:
 
@@ -13,15 +13,15 @@ These rules hold:
   enough replicas have answered: all but `min.insync.replicas` - 1.
 - A replica that says that it is not in doubt does not say where its log ends. Perhaps its broker has not noticed the
   restore yet. So its answer only counts after a long time.
-- If too few answer for a long time, the best log of fewer replicas has to do. There must be at least as many as are
-  needed to take records. An empty log does not count, unless the metadata say that it was in sync.
-- A claimed epoch is higher than all others by `LEAP`. This shows a replica that comes later that the leader was chosen
-  in this way, and the replica follows it.
+- If too few answer for a long time, the best log among fewer replicas is used. At least as many must have answered as
+  are needed to accept writes. An empty log does not count, unless the metadata says that it was in sync.
+- A claimed epoch is higher than all others by `LEAP`. A replica that starts later can tell from this that the partition
+  was claimed, and follows the leader.
 - A replica that is not in doubt may have records in epochs that others have too. Before it follows a leader that was
-  chosen in this way, it cuts them off (`certain_ends.py`).
+  chosen in this way, it truncates them (`certain_ends.py`).
 - A leader may not be in doubt, because its broker was down since before the backup. It is not believed while it is
-  alone. If another replica is in sync with it and is not in doubt either for a long time, they go on as they are. This
-  log may have other records in the same epochs, so it is copied again from the beginning.
+  alone. If another replica is in sync with it and is not in doubt either for a long time, the two continue unchanged.
+  This log may have other records in the same epochs, so it is copied again from the beginning.
 """
 
 from __future__ import annotations
@@ -31,11 +31,11 @@ from enum import Enum
 from typing import Final, NamedTuple, Protocol
 
 LEAP: Final = 1_000_000
-"""Twice as many leader epochs as a partition ever gets through elections."""
+"""Twice the number of leader epochs that a partition could ever reach through elections."""
 
 
 def is_claimed(leader_epoch: int, latest_epoch: int) -> bool:
-    """Whether the leader was chosen in this way since the log got its latest epoch.
+    """Whether the partition was claimed since the log got its latest epoch.
 
     The replica that claimed the partition may have known fewer epochs than this log.
     """
@@ -106,7 +106,7 @@ def judge(
 
 
 def _has_sure_leader(state: DoubtfulState, others: Mapping[int, LogEnd | None], *, alone: bool) -> bool:
-    """Whether the leader is not in doubt, and (unless it may be `alone`) neither is another replica in sync with it."""
+    """Whether the leader is free of doubt. Unless it may be `alone`, another in-sync replica must be too."""
     sure = {broker_id for broker_id, end in others.items() if end is None}
     return state.leader in sure and (alone or len(sure.intersection(state.isr)) > 1)
 

@@ -1,5 +1,4 @@
-"""Syncs logs when they are due (`flush.messages`, `flush.ms`, a complete segment), with one sync for all that have
-gathered.
+"""Syncs logs when they are due (`flush.messages`, `flush.ms`, a complete segment). Waiting records share one sync.
 
 Each log has at most one flush under way, in a thread. Records that are appended meanwhile wait for the next flush,
 which starts as soon as this one ends (group commit). The leader counts synced records at once (`Partition.synced`).
@@ -128,7 +127,7 @@ class LogFlusher:
             then()
 
     def _go_on(self, partition: Partition) -> None:
-        """No flush is under way: tell those whose records are durable, and begin the next flush if one is due."""
+        """No flush is under way: notify waiters whose records are durable, and begin the next flush if one is due."""
         if partition.error:
             self._give_up(partition)
             return

@@ -1,6 +1,6 @@
 """Regular work on a broker's logs: checkpoints, retention, closing idle files, forgetting idle producers.
 
-Nothing is written while nothing changes. An idle broker only looks every few seconds whether its high watermarks have
+Nothing is written while nothing changes. An idle broker only checks every few seconds whether its high watermarks have
 moved, and whether its log directories are still there.
 """
 
@@ -31,7 +31,7 @@ class HousekeepingConfig:
     retention_interval: float = 300.0
     """`log.retention.check.interval.ms`"""
     retention_delay: float = 30.0
-    """`log.initial.task.delay.ms`: until retention runs for the first time, unless its interval is shorter"""
+    """`log.initial.task.delay.ms`: the delay before retention first runs, unless its interval is shorter"""
     producer_expiration_ms: int = 86_400_000
     """`producer.id.expiration.ms`"""
 
@@ -63,7 +63,7 @@ class LogHousekeeping:
     def checkpoint(self) -> None:
         """Write the high watermarks, recovery points and start offsets to disk if any has changed.
 
-        Otherwise only look at the directories: nothing else would show that a disk is gone.
+        Otherwise only check the directories, because nothing else would show that a disk is gone.
         """
         if self._writing:
             return
@@ -104,12 +104,12 @@ class LogHousekeeping:
         self._manager.logs.expire_producers(self._manager.wall_clock_ms(), self._config.producer_expiration_ms)
 
     def release_idle(self) -> None:
-        """Close files that were not used lately."""
+        """Close files that were not used recently."""
         self._manager.logs.release_idle()
 
 
 def _missing(directories: Iterable[LogDirectory]) -> list[StorageError]:
-    """The errors of directories that cannot be looked at. For a thread."""
+    """The errors of directories that cannot be examined. Runs in a thread."""
     errors = []
     for directory in directories:
         try:

@@ -1,4 +1,4 @@
-"""Opens all logs at the start, or those of one directory that works again; several at a time, with their progress."""
+"""Opens logs, several at a time and with progress: all at startup, or those of a directory that works again."""
 
 from __future__ import annotations
 
@@ -48,8 +48,8 @@ class LoadProgress:
 class LogLoader:
     """Opens the logs in the log directories. After a crash, recovery reads the records that may not be durable.
 
-    A log that the metadata do not assign to this broker stays closed. It is deleted only if the metadata log says that
-    its topic was deleted or its replica was moved away. Otherwise the controllers may have been formatted again or
+    A log that the metadata does not assign to this broker stays closed. It is deleted only if the metadata log says
+    that its topic was deleted or its replica was moved away. Otherwise the controllers may have been formatted again or
     restored, and the log may be the last copy.
     """
 
@@ -65,8 +65,8 @@ class LogLoader:
         threads: Threads = in_thread,
         threads_per_directory: int,
     ) -> None:
-        """`wanted` returns the topic's id if the metadata assign the partition to this broker, and otherwise None.
-        `place_of` returns the id of the log directory in which they have the log.
+        """`wanted` returns the topic's id if the metadata assigns the partition to this broker, and otherwise None.
+        `place_of` returns the id of the log directory that the metadata names for the log.
 
         `given_up` returns whether the metadata log says that this replica should be deleted. `failed` is called for
         each directory whose disk fails, before the directory is taken offline.
@@ -82,7 +82,7 @@ class LogLoader:
         self._place_of = place_of
 
     async def load(self, now_ms: int) -> None:
-        """Open all logs. WrongDirectory if a partition is in two directories, and nothing tells which log is newer."""
+        """Open all logs. WrongDirectory if a partition is in two directories, and nothing shows which log is newer."""
         loads = self._logs.plan_loading(self._log_config, now_ms, self._failed, self._place_of)
         self.progress.total = len(loads)
         await self._load_all(loads)
@@ -91,7 +91,7 @@ class LogLoader:
             await self._tell_what_is_set_aside(directory)
 
     async def load_returned(self, directory: LogDirectory, directories: Sequence[LogDirectory], now_ms: int) -> None:
-        """Open the logs in a directory that works again. `directories`: all of the broker, this one among them."""
+        """Open the logs in a directory that works again. `directories`: all directories, including this one."""
         try:
             folders = await self._patiently(directory.partition_folders, directory.path)
         except StorageError as error:
@@ -121,7 +121,7 @@ class LogLoader:
                     found = await self._patiently(partial(load.run_if, wanted), load.folder)
                     if load.directory.offline is None:
                         await self._take(load, found)
-                    elif isinstance(found, PartitionLog):  # another log of the same disk could not be opened meanwhile
+                    elif isinstance(found, PartitionLog):  # another log has taken the disk offline meanwhile
                         found.abandon()
                 except StorageError as error:
                     self._failed(load.directory, error)
@@ -194,8 +194,8 @@ class LogLoader:
                 folders=len(found),
                 bytes=sum(each.size for each in found),
                 first=[each.folder for each in found[:_NAMED]],
-                why="the cluster's metadata do not assign them to this broker",
-                advice="if the metadata are wrong, restore them and restart this broker, which takes the logs back; "
+                why="the cluster's metadata does not assign them to this broker",
+                advice="if the metadata is wrong, restore it and restart this broker, which takes the logs back; "
                 "else delete the folders once nobody needs their records",
             )
 
@@ -214,7 +214,7 @@ class LogLoader:
             removals.add(removal)
 
     def remove_unwanted(self) -> list[Removal]:
-        """Set aside the open logs that are not needed, or mark them for deletion. Returns what is to be deleted."""
+        """Set aside the open logs that are not needed, or mark them for deletion. Returns the removals."""
         removals: list[Removal] = []
         for unwanted in [each for each in self._logs if not self._is_wanted(each)]:
             try:
@@ -233,5 +233,5 @@ class LogLoader:
 
 
 def _dealt(loads: list[LogLoad], hands: int) -> list[list[LogLoad]]:
-    """Split the loads into this many parts of similar size. None is empty."""
+    """Split the loads into this many parts of similar size. No part is empty."""
     return [loads[start::hands] for start in range(min(hands, len(loads)))]

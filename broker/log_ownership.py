@@ -1,4 +1,4 @@
-"""Tells which logs in this broker's directories the metadata assign to it, and which ones they took away from it."""
+"""Determines which logs in this broker's directories the metadata assigns to it, and which it has taken away."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class LogOwnership:
         return state.topic_id if state is not None and self._broker_id in state.replicas else None
 
     def place_of(self, topic: str, partition: int) -> bytes | None:
-        """The id of the log directory that has this broker's replica, as far as the newest image tells."""
+        """The id of the log directory that has this broker's replica, according to the newest image."""
         found = self._cache.image.topics.by_name(topic)
         state = None if found is None else found.partitions.get(partition)
         return None if state is None else state.directory(self._broker_id)

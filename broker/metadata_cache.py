@@ -1,4 +1,4 @@
-"""The newest committed image of the cluster in this broker, and the listeners for its changes.
+"""The newest committed image of the cluster in this broker, and the subscribers to its changes.
 
 Images arrive in the order of the log, each with the delta from the one before. Each subscriber is called with every
 image, in the order of subscription and before anything else can run. So a later subscriber can rely on the work of an

@@ -40,7 +40,7 @@ class MetadataLoader:
             self._deleted = {}
 
     def committed(self, batches: Sequence[CommittedBatch]) -> None:
-        """Apply the next batches. MetadataRecordError if no controller can have written the log.
+        """Apply the next batches. MetadataRecordError if the log is invalid.
 
         Batches that this broker already got from another broker (`metadata_relay.py`) are left out.
         """

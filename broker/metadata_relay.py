@@ -1,21 +1,21 @@
-"""Gets the metadata log from other brokers while this broker reaches no controller.
+"""Gets the metadata log from other brokers while this broker cannot reach any controller.
 
 If a broker loses the controllers but not its clients, it does not learn that it was fenced and that other brokers lead.
 But if the quorum itself is down, the broker must go on serving, because no one else leads. To find out which is the
-case, it asks the other brokers for newer committed metadata. If there are none, nothing was decided, and the broker
-goes on. Otherwise it applies them as if a controller had sent them: it follows the new leaders, and sends its clients
-to them.
+case, it asks the other brokers for newer committed metadata. If there is no newer metadata, nothing was decided, and
+the broker carries on. Otherwise it applies the metadata as if a controller had sent it: it follows the new leaders, and
+sends its clients to them.
 
 If the other brokers do not answer either, this broker cannot know whether it is cut off or they are down. Once its
 session must have expired, it lists these brokers as `unreachable`. If one of them is in a partition's ISR, the
 partition refuses records with acks=all, which it could not acknowledge anyway, and clients look elsewhere
-(`Partition.doubt`). All other partitions go on. Clients usually ask a connected broker for the new leader, and that is
-this one. So it answers such a question once on each connection, and closes the connection at the next one. Then the
-client asks another broker.
+(`Partition.doubt`). All other partitions go on. Clients usually ask a broker that they are connected to for the new
+leader, which would be this broker. So it answers that request once per connection, and closes the connection when the
+request is repeated. Then the client asks another broker.
 
-Committed metadata stay committed, so any broker can pass them on. They are not written to this broker's own metadata
-log. When a controller answers again, that log continues where it ended, and `MetadataLoader` skips what is known
-already.
+Committed metadata stays committed, so any broker can pass it on. It is not written to this broker's own metadata log.
+When a controller answers again, that log continues where it ended, and `MetadataLoader` skips the batches that it
+already has.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ class MetadataRelay:
         `on_unreachable` is called repeatedly while there are unreachable brokers, and once more when there are none.
         """
         self.unreachable: frozenset[int] = frozenset()
-        """Brokers that do not answer, once this one has heard no controller for the length of its session."""
+        """Brokers that do not answer, once this broker has not heard from a controller for a whole session."""
         self._broker_id = broker_id
         self._cache = cache
         self._loader = loader
@@ -97,7 +97,7 @@ class MetadataRelay:
         """The number of failures in a row of each broker."""
 
     def turns_away(self, request: Request) -> bool:
-        """Whether this broker cannot answer the client's question about leaders or coordinators, and has closed the
+        """Whether this broker cannot answer the client's request for leaders or coordinators, and has closed the
         connection.
         """
         if not self.unreachable:
@@ -155,7 +155,7 @@ class MetadataRelay:
         return (others[start:] + others[:start])[:_AT_ONCE]
 
     async def _ask(self, broker_id: int) -> None:
-        """Apply all committed metadata of this broker that are not known here."""
+        """Apply all of that broker's committed metadata that is new here."""
         cache = self._cache
         before = cache.image.offset
         try:
@@ -204,7 +204,7 @@ def _request(broker_id: int, offset: int, last_epoch: int) -> FetchRequest:
 
 
 class MetadataLogReader:
-    """The other side: sends committed metadata to brokers that ask for what follows theirs."""
+    """The other side: sends committed metadata to brokers that ask for newer records."""
 
     def __init__(self, quorum: Quorum, inter_broker_listener: str) -> None:
         self._quorum = quorum

@@ -54,7 +54,7 @@ class BrokerStatus:
                     "the controllers: they do not answer this broker, and have fenced it, as other brokers report;"
                     " clients are sent to those brokers"
                 ]
-            return ["the cluster's metadata, which do not show this broker as active yet"]
+            return ["the cluster's metadata, which does not show this broker as active yet"]
         if state >= BrokerState.PENDING_CONTROLLED_SHUTDOWN:
             return ["the broker is shutting down"]
         if self._lifecycle.broker_epoch < 0:

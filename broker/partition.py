@@ -1,7 +1,7 @@
 """One replica of a partition on this broker: its log, its role, and the requests that wait for it.
 
-Events come as method calls with the time, and change the log and the role at once: the metadata log says who leads
-(`become`), clients append (`append`), followers fetch (`follower_fetched`), a leader's records arrive
+Events arrive as method calls that carry the time, and change the log and the role at once. The metadata log says who
+leads (`become`), clients append (`append`), followers fetch (`follower_fetched`), and a leader's records arrive
 (`append_as_follower`).
 
 These wait for a partition:
@@ -9,13 +9,13 @@ These wait for a partition:
 - A produce waits until its offset is acknowledged or the leadership is lost (`await_acknowledgement`). Produces are in
   the order of their offsets, and are answered when the high watermark passes them.
 - A deletion of records waits until the logs of all replicas that count start at its offset (`await_low_watermark`).
-- The coordinator on a partition of an internal topic hears of every change (`on_change`).
-- A fetch session is called once when the partition has changed since its last look (`watch`). A consumer sees the log
+- The coordinator on a partition of an internal topic is notified of every change (`on_change`).
+- A fetch session is called once when the partition has changed since it last checked (`watch`). A consumer sees the log
   up to the high watermark, and is called when that moves. A follower sees the whole log, and is called when it grows.
   It learns a new high watermark with its next answer. A reader that is still interested calls `watch` again, so readers
   that are gone cost nothing.
 
-These rules hold: the high watermark is within the log, and does not go back while a replica leads, nor for readers of a
+These rules hold: the high watermark is within the log, and never goes back on a leader or for the readers of a
 follower. The leader epoch of every request is checked first. With `flush.messages=1` only synced records count.
 """
 
@@ -118,7 +118,7 @@ class Partition:
         self.follower = FollowerRole(min(max(high_watermark, log.log_start_offset), log.log_end_offset))
         """Its state as a follower. Has no meaning while it leads."""
         self.held_back = False
-        """Whether the metadata are older than the log, so that the replica takes no role (`log_doubt.py`)."""
+        """Whether the metadata is older than the log, so that the replica takes no role (`log_doubt.py`)."""
         self.error = ErrorCode.NONE
         """The reason why this replica no longer serves, or NONE while it does."""
         self.is_doubtful = False
@@ -139,7 +139,7 @@ class Partition:
     def __str__(self) -> str:
         return f"{self.topic}-{self.index} {self.leader or self.follower}"
 
-    # What it is
+    # Properties
 
     @property
     def key(self) -> tuple[bytes, int]:
@@ -161,20 +161,20 @@ class Partition:
 
     @property
     def high_watermark(self) -> int:
-        """The end of what consumers can read."""
+        """The end of the records that consumers can read."""
         return self.follower.high_watermark if self.leader is None else self.leader.high_watermark
 
     @property
     def last_stable_offset(self) -> int:
-        """The end of what read_committed consumers can read."""
+        """The end of the records that read_committed consumers can read."""
         high_watermark, unstable = self.high_watermark, self.log.producers.unstable
         unstable.replicated(high_watermark)
         first = unstable.first
         return high_watermark if first is None else min(max(first, self.log.log_start_offset), high_watermark)
 
     def configure(self, config: LogConfig) -> None:
-        """The configuration of the topic has changed, or the broker's defaults. Call `heed_configuration` after the
-        role is up to date as well. With only one of the two changes the leader could commit too much.
+        """The topic's configuration or the broker's defaults have changed. Call `heed_configuration` once the role is
+        up to date too. With only one of the two changes the leader could commit too much.
         """
         self.log.config = config
         self.rules = ProduceRules.of(config, full=self.rules.full)
@@ -183,7 +183,7 @@ class Partition:
             self.leader.min_insync_replicas = config.min_insync_replicas
 
     def heed_configuration(self, now: float) -> None:
-        """Commit and acknowledge what the new configuration allows."""
+        """Commit and acknowledge the records that the new configuration allows."""
         role = self.leader
         if role is not None:
             if not self.syncs:
@@ -197,7 +197,7 @@ class Partition:
     def become(self, state: PartitionState, now: float) -> bool:
         """Take the role that the metadata log gives to this broker. Returns whether the leader epoch is new."""
         if self.held_back or state.partition_epoch < self.partition_epoch or state.leader_epoch < self.log.latest_epoch:
-            # The last case is metadata older than the log. To lead in an old epoch would wipe out the later epochs in
+            # The last case is metadata older than the log. Leading in an old epoch would wipe out the later epochs in
             # the log.
             return False
         return self._lead(state, now) if state.leader == self.broker_id else self._follow(state)
@@ -385,13 +385,13 @@ class Partition:
         allows one.
 
         `leader_epoch` is the one that the follower names. The caller has checked it and the offset. WireError if the
-        sender is no replica, or was restarted since.
+        sender is not a replica, or was restarted since.
         """
         role = self.leader
         if role is None:
             raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if replica_id not in role.followers:
-            # The metadata that make it a replica may not have arrived here yet, so it must try again.
+            # The metadata that makes it a replica may not have arrived here yet, so it must try again.
             unknown = leader_epoch == NO_EPOCH
             raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER if unknown else ErrorCode.UNKNOWN_LEADER_EPOCH)
         if role.is_stale_fetcher(replica_id, broker_epoch):
@@ -406,7 +406,7 @@ class Partition:
     def isr_committed(
         self, change: IsrChange, leader_epoch: int, partition_epoch: int, isr: Iterable[int], now: float
     ) -> bool:
-        """The controller has committed an ISR change. Returns whether this is news here."""
+        """The controller has committed an ISR change. Returns whether the change is new to this replica."""
         role = self.leader
         if role is None:
             return False
@@ -435,7 +435,7 @@ class Partition:
         return result
 
     def start_as_follower(self, leader_log_start_offset: int) -> int:
-        """Set the start for this log, because its leader's log starts there."""
+        """Move this log's start to where the leader's log starts."""
         return min(leader_log_start_offset, self.follower.high_watermark)
 
     def truncate_diverged(self, epoch: int, end_offset: int, now_ms: int) -> int:
@@ -480,7 +480,7 @@ class Partition:
     # Reading
 
     def watch(self, watcher: Watcher, *, from_follower: bool) -> None:
-        """Call this reader once when something changes that it can see."""
+        """Call this reader once at the next change that it can see."""
         self._high_watermark_watchers[watcher] = None
         if from_follower:
             self._end_watchers[watcher] = None

@@ -1,8 +1,8 @@
 """The follower's side of a partition: its leader, and how far it knows the log to be committed.
 
 The follower's high watermark is the leader's, but at most the end of its own log. It does not go back if a new leader
-reports a lower one: what an earlier leader reported as committed stays committed, and the new leader has it. Only a
-truncation below it lowers it, which no clean election can cause.
+reports a lower one: records that an earlier leader reported as committed stay committed, and the new leader has them.
+Only a truncation below the high watermark lowers it, and no clean election can cause that.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class FollowerRole:
-    """See the module's text. The log start offset is the leader's affair too, but the log keeps it."""
+    """See the module's text. The leader also sets the log start offset, but the log stores it."""
 
     __slots__ = ("high_watermark", "isr", "leader_epoch", "leader_id", "partition_epoch", "replicas")
 
@@ -32,7 +32,7 @@ class FollowerRole:
         return f"follower of {self.leader_id} at epoch {epochs} hwm {self.high_watermark}"
 
     def follow(self, state: PartitionState) -> bool:
-        """Take over the state in the metadata log. Returns whether the leader epoch is new, so that fetching must start
+        """Adopt the state in the metadata log. Returns whether the leader epoch is new, so that fetching must start
         again.
         """
         new_epoch = state.leader_epoch > self.leader_epoch
@@ -44,8 +44,8 @@ class FollowerRole:
         return new_epoch
 
     def learn_high_watermark(self, leader_high_watermark: int, end_offset: int) -> bool:
-        """The leader reported its high watermark. This log ends at `end_offset`. Returns whether this replica's own one
-        moved.
+        """The leader reported its high watermark. This log ends at `end_offset`. Returns whether this replica's high
+        watermark moved.
         """
         new = min(leader_high_watermark, end_offset)
         if new <= self.high_watermark:
@@ -54,5 +54,5 @@ class FollowerRole:
         return True
 
     def truncated(self, end_offset: int) -> None:
-        """The own log was cut at `end_offset`."""
+        """This replica's log was truncated at `end_offset`."""
         self.high_watermark = min(self.high_watermark, end_offset)

@@ -2,7 +2,7 @@
 
 The high watermark is the smallest log end offset of the replicas that must have a record before it is acknowledged:
 
-- this broker, up to its log's end, or with `flush.messages` up to what is synced;
+- this broker, up to its log's end, or with `flush.messages` up to the synced offset;
 - each follower in the maximal ISR (see `barnabas.broker.isr`);
 - each follower that has caught up and may join the ISR. Otherwise a follower of a busy partition could chase the high
   watermark for ever, and never join.
@@ -136,13 +136,12 @@ class LeaderRole:
             f" ISR {sorted(self.isr.committed)}{pending}"
         )
 
-    # What the metadata log says
+    # Changes from the metadata log
 
     def lead(
         self, state: PartitionState, end_offset: int, acked_end_offset: int, now: float, *, new_leader: bool
     ) -> bool:
-        """Take over the state in the metadata log. Returns False if it is older than what is known already; then
-        nothing changes.
+        """Adopt the state in the metadata log. Returns False, and changes nothing, if it is older than the known state.
 
         `end_offset` is the current end of the log, and `acked_end_offset` the end of its durable part. A new leader
         epoch starts at `end_offset`.
@@ -163,8 +162,9 @@ class LeaderRole:
             if broker_id != self.broker_id
         }
         if state.partition_epoch > self.partition_epoch:
-            # If the epoch is the same, the controller's answer has told this already, and a newer change may be under
-            # way. To forget that would drop its member from the maximal ISR while the controller may be adding it.
+            # If the epoch is the same, the controller's answer has already reported this, and a newer change may be
+            # under way. Forgetting that change would drop its new member from the maximal ISR while the controller may
+            # be adding it.
             self._set_isr(Isr(frozenset(state.isr)))
         self.end_offset = end_offset
         self.acked_end_offset = acked_end_offset
@@ -178,7 +178,7 @@ class LeaderRole:
         self.advance(now)
         return True
 
-    # What happens to the log and what followers say
+    # Appends, syncs and fetches
 
     def appended(self, end_offset: int, now: float, *, durable: bool) -> bool:
         """The log has grown. Returns whether the high watermark moved. It may, if this broker is the whole ISR and does
@@ -348,8 +348,8 @@ class LeaderRole:
     def handle_alter_response(
         self, change: IsrChange, *, leader_epoch: int, partition_epoch: int, isr: Iterable[int], now: float
     ) -> bool:
-        """The controller has committed a change. Returns whether this is news here. Then the high watermark may have
-        moved.
+        """The controller has committed a change. Returns whether it is new to this leader. If so, the high watermark
+        may have moved.
         """
         if not self.awaits(change) or leader_epoch != self.leader_epoch or partition_epoch < self.partition_epoch:
             return False
@@ -368,7 +368,7 @@ class LeaderRole:
         if error in _NOT_APPLIED:
             self._set_isr(self.isr.withdraw())
             return False
-        return error not in _SUPERSEDED  # else the metadata log will tell; until then the maximal ISR holds
+        return error not in _SUPERSEDED  # else keep the maximal ISR until the metadata log decides
 
     def awaits(self, change: IsrChange) -> bool:
         """Whether this change is under way."""

@@ -20,7 +20,7 @@ CONNECT_TIMEOUT: Final = 10.0
 
 
 class PeerUnavailable(Exception):
-    """The broker did not answer. It may have carried out the request or not."""
+    """The broker did not answer. It may or may not have carried out the request."""
 
 
 class PeerChannels:

@@ -1,16 +1,16 @@
-"""One Fetch request, from its first look at the partitions to its answer.
+"""One Fetch request, from its first check of the partitions to its answer.
 
-A fetch looks at the partitions of its session that have news, and finds what to report for each (`_Look`). It does not
-read from the disk yet. It is answered at once if it may not wait, if there is enough to send, or if the client must
-know something: an error, a diverging epoch, or a better replica to read from. Otherwise it waits. When one of its
-partitions changes, that partition is news again, and the fetch looks once more.
+A fetch checks the changed partitions of its session, and works out the answer for each (`_Look`). It does not read from
+the disk yet. It is answered at once if it may not wait, if there is enough to send, or if the client must know
+something: an error, a diverging epoch, or a better replica to read from. Otherwise it waits. When one of its partitions
+changes, the fetch checks that partition again.
 
 When the fetch is answered, the session notes what the client now knows. Records in memory are used directly. Larger
 amounts are sent from the page cache with `sendfile`, and others are read in a thread.
 
 A follower's fetch also reports the follower's position. This counts once, for the partitions that the request names. It
 may move a high watermark, and a client that waited for that may write to any partition at once. So partitions may
-change while a fetch looks at them, and have news again before their answer is made.
+change while a fetch checks them, and need another check before their answer is made.
 """
 
 from __future__ import annotations
@@ -118,7 +118,7 @@ class FetchParams:
         rack: str = "",
         may_read: Callable[[TopicKey], bool] | None = None,
     ) -> None:
-        """`max_wait` is in seconds. `may_read` returns whether the client may read a topic; None: all."""
+        """`max_wait` is in seconds. `may_read` returns whether the client may read a topic; None allows all topics."""
         self.version = version
         self.max_wait = max_wait
         self.max_bytes = max_bytes
@@ -137,7 +137,7 @@ class FetchParams:
 
 
 class _Look:
-    """The news of one partition."""
+    """The result of checking one partition."""
 
     __slots__ = ("asked", "data", "is_held_back", "quiet", "records", "urgent")
 
@@ -179,8 +179,8 @@ class PendingFetch:
         self._reply: Callable[[FetchResponse], None] | None = reply
         self._looks: list[_Look] = []
         self._bytes = 0
-        self._limited = 0  # bytes for which a limit counts
-        self._held_back = 0  # partitions without records because of a limit
+        self._limited = 0  # bytes that count against a throttle
+        self._held_back = 0  # partitions that a throttle left without records
         self._urgent = False
         self._lost = 0
         self._queued = False
@@ -220,7 +220,7 @@ class PendingFetch:
             self._watch_all()
 
     def expire(self) -> None:
-        """The time is over: answer with whatever there is."""
+        """The wait has timed out: answer with whatever there is."""
         self._look()
         self._answer()
 
@@ -237,12 +237,12 @@ class PendingFetch:
             partition = look.asked.partition
             if partition is not None and not look.is_held_back:
                 partition.watch(look.asked, from_follower=self._params.from_follower)
-        self._looks = []  # the next look creates them again
+        self._looks = []  # the next check creates them again
 
-    # Looking
+    # Checking
 
     def _look(self) -> None:
-        """Look at the partitions with news, within the limits of bytes."""
+        """Check the changed partitions, within the size limits."""
         params = self._params
         left, first = params.max_bytes, True
         self._looks, self._urgent, self._lost = [], False, 0
@@ -280,9 +280,9 @@ class PendingFetch:
             raise
 
     def _refuse(self, look: _Look, error: ErrorCode) -> None:
-        """Errors are reported at once, except one that nobody here can change:
+        """Errors are reported at once, with one exception.
 
-        a topic that does not exist (yet).
+        A topic that does not exist (yet) is reported only when the fetch is answered anyway.
         """
         lost = error in (ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         partition = look.asked.partition
@@ -336,18 +336,18 @@ class PendingFetch:
             if partition.is_doubtful and not params.from_follower:
                 data.error_code = (
                     ErrorCode.NOT_LEADER_OR_FOLLOWER
-                )  # reported when the time is over, so that clients do not retry at once
+                )  # reported when the wait times out, so that clients do not retry at once
             partition.watch(asked, from_follower=params.from_follower)
 
     def _limit(self, partition: Partition) -> Throttle | None:
-        """The limit that counts for what this follower gets. None if there is none, as for every replica in sync."""
+        """The throttle for the records that this follower gets, or None. In-sync replicas are never throttled."""
         role, replica_id = partition.leader, self._params.replica_id
         if not self._params.from_follower or role is None or replica_id in role.isr.committed:
             return None
         return self._host.throttles.for_sending(partition, replica_id)
 
     def _slow_down(self, asked: SessionPartition, look: _Look, max_bytes: int, throttle: Throttle) -> None:
-        """Send no more than the limit allows; if that is nothing now, look again later."""
+        """Send no more than the throttle allows. If it allows nothing now, check again later."""
         partition, records = asked.partition, look.records
         if partition is None or records is None or not records.size:
             return
@@ -430,7 +430,7 @@ class PendingFetch:
             self._finish(response)
 
     def _count(self, partition: Partition, size: int) -> None:
-        """So many bytes of records are sent."""
+        """This many bytes of records are sent."""
         if not self._params.from_follower:
             counts = partition.statistics
             counts.fetches += 1

@@ -1,10 +1,11 @@
-"""A produce that waits to be acknowledged. Its reply leaves when every partition has its answer.
+"""A produce that waits to be acknowledged. Its reply is sent when every partition has its answer.
 
 Markers of transactions wait in the same way.
 
-Each partition that has appended its batch keeps an `AwaitedOffset`, in the order of offsets. It completes it when the
-high watermark passes the offset (acks=all), when the log is synced (acks=1 with `flush.messages`), or when this broker
-no longer leads. When the time is over, all others are answered with REQUEST_TIMED_OUT, and their records stay.
+Each partition that has appended its batch keeps an `AwaitedOffset`, in the order of offsets. The partition completes it
+when the high watermark passes the offset (acks=all), when the log is synced (acks=1 with `flush.messages`), or when
+this broker no longer leads. On timeout, all remaining parts are answered with REQUEST_TIMED_OUT, and their records
+stay.
 """
 
 from __future__ import annotations
@@ -72,7 +73,7 @@ class PendingProduce:
         return part
 
     def expire(self) -> None:
-        """The time is over."""
+        """The request has timed out."""
         for part in self._parts:
             part.settle(ErrorCode.REQUEST_TIMED_OUT)
 

@@ -1,4 +1,4 @@
-"""Runs a broker: opens its log directories, and makes what it holds durable in the end (`broker.py`)."""
+"""Runs a broker: opens its log directories, and makes its logs durable at shutdown (`broker.py`)."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from barnabas.storage.disk import StorageError
 __all__ = ["BrokerHandle", "OwnController", "run_broker"]
 
 OwnController: TypeAlias = Callable[[LogDirectories], AbstractAsyncContextManager[Quorum]]
-"""Runs a controller in the broker's process and directories while it is entered. The broker follows its quorum."""
+"""A context manager that runs a controller in the broker's process and directories. The broker follows its quorum."""
 
 
 async def run_broker(

@@ -1,6 +1,6 @@
 """Producer ids for idempotent producers: this broker's blocks of them, and how it gets more.
 
-The controller hands out blocks of ids, and each id is given away only once, by the broker that has its block.
+The controller hands out blocks of ids, and each id is given out only once, by the broker that has its block.
 `ProducerIdBlocks` (a core) gives ids from the current block, and asks for the next block before it is used up. If the
 broker stops, the rest of its block is lost, which does no harm. `ProducerIds` is the shell: requests that come while
 there is no block wait for one.
@@ -25,7 +25,7 @@ _VERSION: Final = 0
 
 
 class ProducerIdBlocks:
-    """The ids that can be given away: from `next_id` to the end of the block, and then the next block."""
+    """The ids that can be given out: from `next_id` to the end of the block, and then the next block."""
 
     __slots__ = ("_end", "_next_block", "_prefetch_from", "is_asking", "next_id")
 

@@ -1,4 +1,4 @@
-"""Requests that wait with a limit on their time: acks=all produces and fetches without enough data.
+"""Requests that wait with a timeout: acks=all produces and fetches without enough data.
 
 Almost all of these requests end before their time limit, so ending early must be cheap. Requests of one kind have only
 a few different limits (from the clients' configuration), and those with the same limit expire in the order in which
@@ -28,7 +28,7 @@ class Waiting(Protocol):
     deadline: float
 
     def expire(self) -> None:
-        """The time is over: answer with whatever there is. Called once, and only while not `done`."""
+        """The wait has timed out: answer with whatever there is. Called once, and only while not `done`."""
         ...
 
 

@@ -1,7 +1,7 @@
-"""Sends what a queue has gathered: to other brokers over the network, and to this broker without it.
+"""Sends a queue's requests: to other brokers over the network, and to this broker directly.
 
-The queue is a core, such as `MarkerQueue`. It decides which requests leave next, and has at most one under way to each
-broker. So whatever is added meanwhile goes into that broker's next request.
+The queue is a core, such as `MarkerQueue`. It decides which requests are sent next, and has at most one under way to
+each broker. So whatever is added meanwhile goes into that broker's next request.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class RequestQueue(Protocol[_Request_co, _Response_contra]):
 
 
 class QueuedRequests(Generic[Request, Response]):
-    """See the module's text. Each request that is under way to another broker has a task. Otherwise there is none."""
+    """See the module's text. A task exists only for each request that is under way to another broker."""
 
     def __init__(
         self,

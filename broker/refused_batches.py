@@ -4,8 +4,8 @@ An idempotent producer may have five requests under way. For example, it sends b
 the partition's leader in between. The broker refuses 7 because it does not lead yet, so 8 leaves a gap in the log.
 
 Apache Kafka answers 8 with OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then takes a new epoch for all partitions, and may
-write records of others twice. If the log does not know the producer, Kafka even accepts 8, and never takes 7 again
-(KAFKA-15591). Here 8 is refused like 7, and all clients send both again in order.
+write the records of other partitions twice. If the log does not know the producer, Kafka even accepts 8, and never
+takes 7 again (KAFKA-15591). Here 8 is refused like 7, and all clients send both again in order.
 
 A producer stops when it hears that 7 was refused, so at most four more batches are under way. If yet another one comes,
 the gap is the producer's mistake, and is answered as such. So this needs no clock.
@@ -32,7 +32,7 @@ class _Refused(NamedTuple):
     next_sequence: int
     """The first sequence number of the batch that follows it."""
     behind: int
-    """How many batches were refused only because they came behind another one."""
+    """How many batches were refused only because they followed a refused batch."""
 
 
 class RefusedBatches:

@@ -1,4 +1,4 @@
-"""Deletes old logs and segments in threads: on each disk one after another.
+"""Deletes old logs and segments in threads, one at a time on each disk.
 
 A deleted topic may leave thousands of folders. Reads and flushes share the threads, and must not wait behind them.
 """

@@ -2,10 +2,9 @@
 
 The order matters. Removed replicas go first, because a new partition may have the same name. Then come configurations,
 partitions to lead, and partitions to follow. Fetching starts again if the leader epoch is new, or if this replica has
-joined or left the ISR. Then the new
-configurations take effect, and brokers that are back may join ISRs. Last, the controller learns about replicas that are
-in another log directory than the metadata say. The work depends on the size of the delta, not on the number of
-replicas.
+joined or left the ISR. Then the new configurations take effect, and brokers that are back may join ISRs. Last, the
+controller learns about replicas that are not in the log directory that the metadata names. The work depends on the size
+of the delta, not on the number of replicas.
 
 A delta is applied as one step, whatever the order of its changes. If a leader had the new `min.insync.replicas` with
 the old ISR, or the reverse, it could commit records that it must not.
@@ -86,7 +85,7 @@ class ReplicaChanges:
             manager.flusher.sync_then(
                 partition, lambda: None
             )  # records that an earlier role left unsynced may count now
-        # If this includes the result of an ISR change, the controller's answer to it is no longer news.
+        # If this includes the result of an ISR change, the controller's answer to it adds nothing.
         manager.recheck_expansion(partition)
         if new_epoch:
             log.info(
@@ -130,7 +129,7 @@ class ReplicaChanges:
             manager.fetchers.follow(partition)
 
     def _cut_back(self, partition: Partition, state: PartitionImage) -> bool:
-        """Cut off what the new leader's log may have otherwise. Returns whether the disk works."""
+        """Truncate the part of the log that may differ from the new leader's. Returns whether the disk works."""
         manager, before = self._manager, partition.log.log_end_offset
         end = manager.certain_ends.cut(state, partition.log.latest_epoch)
         if end >= before:
@@ -192,7 +191,7 @@ class ReplicaChanges:
         self._take_on(state)
 
     def _take_on(self, state: PartitionImage) -> None:
-        """Create this replica later than the metadata said. By now it may exist, or belong to another broker."""
+        """Create this replica after a delay. By now it may exist, or belong to another broker."""
         now = self._manager.metadata.image.topics.partition(state.topic_id, state.index)
         if now is None or self._broker_id not in now.replicas:
             return
@@ -203,7 +202,7 @@ class ReplicaChanges:
         self._name_directory(now)
 
     def _name_directory(self, state: PartitionImage) -> None:
-        """Report the replica's directory to the controller, if the metadata name another one."""
+        """Report the replica's directory to the controller, if the metadata names another one."""
         manager = self._manager
         partition = manager.by_id.get(state.topic_id, {}).get(state.index)
         if partition is not None and not partition.error:
@@ -261,7 +260,7 @@ class ReplicaChanges:
         log.info("replica removed", topic=partition.topic, partition=partition.index)
         try:
             if partition.held_back and error is ErrorCode.NOT_LEADER_OR_FOLLOWER:
-                # This log may be better than those that replace it, because the metadata were restored.
+                # This log may be better than those that replace it, because the metadata was restored.
                 manager.logs.set_aside(partition.log)
             else:
                 manager.removals.add(manager.logs.delete(partition.log))

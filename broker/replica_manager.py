@@ -1,4 +1,4 @@
-"""Finds the replicas of this broker, and connects them to the rest of it.
+"""Finds the replicas of this broker, and connects them to the rest of the broker.
 
 The manager owns the partitions, but does not touch their data. Handlers and fetchers do that, with the partitions that
 `find` returns, and `replica_changes.py` applies the metadata log. The manager
@@ -201,7 +201,7 @@ class ReplicaManager:
                 yield partition, partition.leader
 
     def doubt(self, unreachable: frozenset[int]) -> None:
-        """Neither the controllers nor these brokers answer any more. If there are none, everything answers again."""
+        """Neither the controllers nor these brokers answer any more. An empty set means that contact is restored."""
         for partition in self:
             partition.doubt(unreachable)
 
@@ -313,7 +313,7 @@ class ReplicaManager:
         self._fetches.add(fetch, limit)
 
     def look_again(self, fetch: PendingFetch) -> None:
-        """See `FetchHost`. All fetches that were woken meanwhile look again together."""
+        """See `FetchHost`. All fetches that were woken meanwhile are checked together."""
         if not self._to_look_again:
             self.background.soon(self._look_again)
         self._to_look_again.append(fetch)
@@ -385,7 +385,7 @@ class ReplicaManager:
         return len(lost)
 
     def _ran_short(self, error: StorageError) -> None:
-        with suppress(StorageError):  # an index may itself need a file to write the rest
+        with suppress(StorageError):  # an index may need to open a file to write its pending entries
             self.logs.release_idle()
         now = self.clock()
         if now >= self._shortage_said_at + _SAY_AGAIN_SECONDS:

@@ -1,8 +1,8 @@
 """Moves replicas between the log directories of this broker (KIP-113), one after another.
 
-A move copies the log while it is written to and read. When little is left, it is copied between two requests, and the
-copy takes the log's place (`storage/future_log.py`): the replica, its role and whoever waits for it notice nothing.
-All that waits for a disk runs in threads.
+A move copies the log while it is being written and read. When little is left, the rest is copied between two requests,
+and the copy replaces the log (`storage/future_log.py`). The replica, its role and its waiting requests are unaffected.
+All work that waits for a disk runs in threads.
 """
 
 from __future__ import annotations
@@ -31,13 +31,13 @@ log = get_logger(__name__)
 
 _CHUNK_BYTES: Final = 1 << 20
 _LAST_BYTES: Final = 1 << 16
-"""So much is copied while nothing else runs."""
+"""The most bytes that are copied while the event loop is blocked."""
 _FULL_SECONDS: Final = 1.0
 _LONGEST_PAUSE: Final = 1.0
 
 
 class ReplicaMoves:
-    """See the module. `per_second` returns how many bytes may be copied, as it is set at the time."""
+    """See the module. `per_second` returns the current limit on the bytes copied per second."""
 
     def __init__(self, manager: ReplicaManager, threads: Threads, per_second: Callable[[], float]) -> None:
         self._manager: Final = manager
@@ -49,7 +49,7 @@ class ReplicaMoves:
         """The replica that is being copied."""
 
     def target(self, path: str) -> LogDirectory:
-        """The directory of this path; WireError where no replica can go there."""
+        """The directory with this path. WireError if it cannot take replicas."""
         directory = next((each for each in self._manager.logs.directories if each.path == path), None)
         if directory is None:
             raise WireError(ErrorCode.LOG_DIR_NOT_FOUND)
@@ -60,7 +60,7 @@ class ReplicaMoves:
         return directory
 
     def move(self, partition: Partition, target: LogDirectory) -> None:
-        """Have the replica lie in `target`; a move to elsewhere ends."""
+        """Move the replica to `target`. This cancels any move of it to another directory."""
         if partition.error:
             raise WireError(partition.error)
         self._targets.pop(partition, None)
@@ -69,7 +69,7 @@ class ReplicaMoves:
             self._wake.set()
 
     def futures(self) -> list[tuple[Partition, LogDirectory, int, int]]:
-        """All moves under way or to come: replica, target, bytes copied, offsets still to be copied."""
+        """All current and queued moves: replica, target, bytes copied, offsets still to be copied."""
         copied = {} if self.current is None else {self.current[0]: self.current[1]}
         return [
             (partition, target, future.size, future.lag)
@@ -79,7 +79,7 @@ class ReplicaMoves:
         ]
 
     async def run(self) -> None:
-        """Do what is asked for, for ever; first what was begun before the last stop."""
+        """Carry out the requested moves, for ever. Moves that were begun before the last stop come first."""
         await self._resume()
         while True:
             self._wake = trio.Event()
@@ -130,7 +130,7 @@ class ReplicaMoves:
         return not partition.error and target.offline is None and self._targets.get(partition) is target
 
     async def _copy(self, partition: Partition, target: LogDirectory) -> bool:
-        """Whether the replica lies in `target` now. If not, begin again, unless nobody wants it any more."""
+        """Returns whether the replica is in `target` now. If not, the caller retries unless the move was cancelled."""
         future = FutureLog(self._manager.logs, partition.log, target)
         self.current = partition, future
         try:
@@ -143,7 +143,7 @@ class ReplicaMoves:
         return is_done
 
     async def _fill(self, partition: Partition, future: FutureLog) -> bool:
-        """Copy the log, and have the copy take its place. False if the move was cancelled, or the log was cut."""
+        """Copy the log, and let the copy replace it. False if the move was cancelled or the log was truncated."""
         manager, target = self._manager, future.target
         await self._threads(partial(future.create, manager.wall_clock_ms()))
         while self._goes_on(partition, future):
@@ -163,7 +163,7 @@ class ReplicaMoves:
 
     async def _heed_limit(self, partition: Partition, target: LogDirectory, copied: int) -> None:
         owed = float(copied)
-        while owed > 0 and self._is_wanted(partition, target):  # the limit may be another one by now
+        while owed > 0 and self._is_wanted(partition, target):  # the limit may have changed meanwhile
             rate = max(self._per_second(), 1.0)
             pause = min(owed / rate, _LONGEST_PAUSE)
             await trio.sleep(pause)

@@ -1,13 +1,13 @@
 """Counts the work of a broker's replicas as plain integers; `replica_metrics.py` and `topic_metrics.py` show them.
 
-What clients do is counted by topic, and added up when somebody asks. So a request pays for one count, not for two.
+Client activity is counted by topic, and the totals are added up on demand. So a request updates one counter, not two.
 """
 
 from __future__ import annotations
 
 
 class TopicStatistics:
-    """The work of clients with the partitions of one topic here; sizes in bytes."""
+    """Client activity on this broker's partitions of one topic; sizes in bytes."""
 
     __slots__ = ("bytes_in", "bytes_out", "fetches", "produces", "records_in", "refused_fetches", "refused_produces")
 
@@ -38,7 +38,7 @@ class ReplicaStatistics:
 
     def __init__(self) -> None:
         self.by_topic: dict[str, TopicStatistics] = {}
-        """Of the topics with replicas here."""
+        """Only topics with replicas on this broker."""
         self._of_removed = TopicStatistics()
         self.replication_bytes_in = 0
         self.replication_bytes_out = 0

@@ -1,9 +1,9 @@
-"""Limits on what this broker sends as a leader and fetches as a follower while partitions move (KIP-73).
+"""Throttles on the data that this broker sends as a leader and fetches as a follower while partitions move (KIP-73).
 
-A limit counts for the replicas that topics name (`leader.replication.throttled.replicas` and its counterpart), and
-only until they are in sync: to hold those back would hold up producers. The balancer has a limit of its own, in the
-metadata of the partitions that it moves. Each transfer pays for itself by a pause after it, so the average is kept
-however large a single one is. Where no limit is set, nothing is looked up.
+A limit applies to the replicas that topics name (`leader.replication.throttled.replicas` and its counterpart), and only
+until they are in sync, because throttling in-sync replicas would hold up producers. The balancer has its own limit, in
+the metadata of the partitions that it moves. Each transfer is followed by a pause in proportion to its size, so the
+average rate holds however large a single transfer is. If no limit is set, nothing is looked up.
 """
 
 from __future__ import annotations
@@ -33,10 +33,10 @@ _LONG: Final = 1 << 63
 _CREDIT_SECONDS: Final = 0.25
 """Unused allowance can still be used for this long. It makes up for pauses that end late."""
 _LONGEST_PAUSE: Final = 1.0
-"""Then is looked again: the limit may be another one."""
+"""After this many seconds the limit is checked again, because it may have changed."""
 PORTION_SECONDS: Final = 1 / 64
-"""One answer has what the limit allows in so much time. A larger one would hold up both event loops, and with them the
-records of producers.
+"""One answer carries as much data as the limit allows in this time. A larger answer would block both event loops, and
+with them the records of producers.
 """
 
 Replicas = frozenset[int] | None
@@ -44,8 +44,8 @@ Replicas = frozenset[int] | None
 
 
 def later(pause: float, others: int) -> float:
-    """Seconds until a partition that is held back is looked at again. Those held back with it take turns, because only
-    one or two of them would get anything.
+    """Seconds until a throttled partition is checked again. Throttled partitions take turns, because only one or two of
+    them would get anything at a time.
     """
     return min(_LONGEST_PAUSE, max(PORTION_SECONDS, pause + PORTION_SECONDS * others))
 
@@ -55,7 +55,7 @@ class Throttle:
 
     def __init__(self, broker_id: int, named: Callable[[str], str]) -> None:
         self.rate = inf
-        """Bytes a second."""
+        """Bytes per second."""
         self._broker_id = broker_id
         self._named = named
         self._topics: dict[str, Replicas] = {}
@@ -69,7 +69,7 @@ class Throttle:
             self._free_at = -inf
 
     def counts_for(self, topic: str, partition: int) -> bool:
-        """Whether there is a limit, and it counts for this broker's replica."""
+        """Whether there is a limit, and it applies to this broker's replica."""
         if self.rate == inf:
             return False
         if topic not in self._topics:
@@ -89,11 +89,11 @@ class Throttle:
 
     @property
     def portion(self) -> int:
-        """The most that one answer should have, of all partitions together."""
+        """The most bytes that one answer should have, for all partitions together."""
         return max(1, int(PORTION_SECONDS * min(self.rate, 1 << 31)))
 
     def transferred(self, size: int, now: float) -> None:
-        """So many bytes went."""
+        """This many bytes were transferred."""
         if 0 < self.rate < inf:
             self._free_at = max(self._free_at, now - _CREDIT_SECONDS) + size / self.rate
 
@@ -101,7 +101,7 @@ class Throttle:
 class ReplicationThrottles:
     """All limits of a broker: those that operators set, and the one for moves of the balancer.
 
-    Where both count for a replica, the operator's does.
+    If both apply to a replica, the operator's limit wins.
     """
 
     def __init__(
@@ -110,8 +110,8 @@ class ReplicationThrottles:
         topic_config: Callable[[str, str], str],
         balancer_rate: Callable[[Partition, int], int] = lambda _, __: 0,
     ) -> None:
-        """`topic_config` gives the text of a topic's setting. `balancer_rate` says how many bytes a second a broker may
-        copy if the balancer moves the partition to this broker, and 0 if it does not.
+        """`topic_config` gives the text of a topic's setting. `balancer_rate` says how many bytes per second a broker
+        may copy if the balancer moves the partition to this broker, and 0 if it does not.
         """
         self.leader: Final = Throttle(broker_id, lambda topic: topic_config(topic, _LEADER_REPLICAS))
         self.follower: Final = Throttle(broker_id, lambda topic: topic_config(topic, _FOLLOWER_REPLICAS))
@@ -121,13 +121,13 @@ class ReplicationThrottles:
         self._balancer_fetches = Throttle(broker_id, lambda _: "*")
 
     def for_sending(self, partition: Partition, replica_id: int) -> Throttle | None:
-        """The limit on what this follower gets. It is not in sync."""
+        """The limit on the data sent to this follower, which is not in sync."""
         if self.leader.counts_for(partition.topic, partition.index):
             return self.leader
         return self._for_balancer(self._balancer_sends, partition, replica_id)
 
     def for_fetching(self, partition: Partition) -> Throttle | None:
-        """The limit on what this broker fetches for its replica, which is not in sync."""
+        """The limit on the data that this broker fetches for its replica, which is not in sync."""
         if self.follower.counts_for(partition.topic, partition.index):
             return self.follower
         return self._for_balancer(self._balancer_fetches, partition, self._broker_id)
@@ -140,7 +140,7 @@ class ReplicationThrottles:
         return throttle
 
     def configure(self, broker: Mapping[str, str]) -> None:
-        """`broker`: what is set for this broker, or for all."""
+        """`broker`: the settings for this broker, or the defaults for all brokers."""
         for throttle, name in ((self.leader, LEADER_RATE), (self.follower, FOLLOWER_RATE)):
             text, rate = broker.get(name), inf
             try:
@@ -151,7 +151,7 @@ class ReplicationThrottles:
 
 
 def parse_rate(text: str) -> int:
-    """Bytes a second. ValueError for what is none."""
+    """Parse a rate in bytes per second. Raises ValueError if the text is not a valid rate."""
     if not re.fullmatch(r"\s*[+-]?\d+\s*", text) or not -_LONG <= (rate := int(text)) < _LONG:
         raise ValueError("Not a number of type LONG")
     if rate < 0:

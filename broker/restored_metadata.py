@@ -5,7 +5,7 @@ that, or one of its logs may know a later leader epoch than the metadata. Then t
 all its replicas, until it is known which broker has the best log of each (`log_doubt.py`).
 
 The list of these replicas is written to disk before the first of them takes a role, and updated before each further
-one. So if the broker stops meanwhile, it does not hold back those that have already gone on.
+one. So if the broker stops meanwhile, it does not hold back the replicas that have already resumed.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ class RestoredMetadata:
         self._broker_id: Final = replicas.config.broker_id
         self.certain_ends: dict[_Key, int] = {}
         self._in_doubt: frozenset[_Key] | None = None
-        """None until the metadata were checked."""
+        """None until the metadata is checked."""
 
     # Notice the restore
 
@@ -104,9 +104,7 @@ class RestoredMetadata:
             await trio.sleep(_FIRST_PAUSE)
 
     def is_heir(self) -> bool:
-        """Whether the metadata continue those that this broker knew before. Only then may it delete logs because of
-        them.
-        """
+        """Whether the metadata continues the history that this broker knew. Only then may the broker delete logs."""
         before = self._metadata_log.note_before
         return before is not None and self._is_continued(before.end)
 
@@ -156,7 +154,7 @@ class RestoredMetadata:
                 yield state.key
 
     async def read_certain_ends(self) -> None:
-        """Read how much of the logs is certain. The first time this is all of them, and is noted before they change."""
+        """Read how much of each log is certain. At the first start everything is, which is noted before any change."""
         noted = await self._threads(lambda: decode(self._metadata_log.read_certain_ends()))
         if noted is None:
             logs, topics = self._replicas.logs, self._cache.image.topics
@@ -168,7 +166,7 @@ class RestoredMetadata:
         self.certain_ends = noted
 
     def write_certain_ends(self) -> None:
-        """Called in a thread at the end, when the logs change no more."""
+        """Called in a thread at shutdown, when the logs no longer change."""
         if self._in_doubt is not None:
             self._metadata_log.write_certain_ends(self._replicas.noted_ends())
 
@@ -246,7 +244,7 @@ class RestoredMetadata:
         return bool(believed or outdone or claims)
 
     async def _begin_anew(self, outdone: Sequence[Partition]) -> None:
-        """Copy the leaders' logs again, after the controller no longer counts on these replicas."""
+        """Copy the leaders' logs again, once the controller no longer relies on these replicas."""
         await self._give_up([partition.key for partition in outdone])
         for partition in outdone:
             if partition.error:
@@ -264,7 +262,7 @@ class RestoredMetadata:
         await self._believe(outdone)
 
     async def _believe(self, believed: Sequence[Partition]) -> None:
-        """Take the roles that the metadata name now."""
+        """Take the roles that the metadata names now."""
         self._in_doubt = (self._in_doubt or frozenset()).difference(partition.key for partition in believed)
         await self._threads(self.write_note)
         image = self._cache.image

@@ -1,11 +1,11 @@
-"""Uses log directories again that had failed, without a restart of the broker.
+"""Brings failed log directories back into use without a restart of the broker.
 
-While a directory is offline, the broker looks at it every `barnabas.log.dir.retry.ms`. These steps bring it back. If
-one of them fails, the directory stays offline until the next look.
+While a directory is offline, the broker checks it every `barnabas.log.dir.retry.ms`. These steps bring it back. If one
+of them fails, the directory stays offline until the next check.
 
-1. The controllers know that the directory failed, so they count on none of its replicas.
-2. Whatever the broker had begun to do in threads has ended, also a write to a disk that hung.
-3. The disk has the directory that failed, as `meta.properties` says. It can be locked and written to.
+1. The controllers know that the directory failed, so they no longer rely on its replicas.
+2. All work that the broker had begun in threads has finished, including any write that hung on the disk.
+3. `meta.properties` shows that the disk has the same directory that failed. It can be locked and written to.
 4. Its logs are opened as after a crash. Those that are not needed any more are deleted or set aside.
 5. The broker registers again, with this directory. The controllers then know that its replicas may lack their latest
    records.
@@ -44,7 +44,7 @@ log = get_logger(__name__)
 _LONGEST: Final = 32
 """The longest pause, in intervals."""
 _STEADY: Final = 10
-"""A directory is as good as new when it has worked for so many of its pauses."""
+"""A directory's failures are forgotten once it has worked for this many times its pause."""
 _PORTION: Final = 50
 """The number of replicas that are taken back before other tasks get their turn."""
 
@@ -53,7 +53,7 @@ NewLoader: TypeAlias = "Callable[[Callable[[LogDirectory, StorageError], None]],
 
 
 class Pauses:
-    """How long to leave one directory alone before the next look. A core; times in seconds."""
+    """How long to leave one directory alone before the next check. A core; times in seconds."""
 
     def __init__(self, interval: float) -> None:
         self._interval: Final = interval
@@ -89,7 +89,7 @@ class ReturnedDirectories:
         register: Callable[[bytes], None],
         remember_deleted: Callable[[bool], None],
     ) -> None:
-        """`interval` is in seconds; 0: a directory that failed is not used before the next start.
+        """`interval` is in seconds. With 0, a failed directory stays offline until the next start.
 
         `give_up_emptied` gets all log directories, and reports the replicas that are in none. `register` tells the
         controllers that the directory with this id works. `remember_deleted` says whether it matters which topics are
@@ -126,7 +126,7 @@ class ReturnedDirectories:
             self._nursery.start_soon(self._bring_back, directory, pauses)
 
     async def _bring_back(self, failed: LogDirectory, pauses: Pauses) -> None:
-        """Look at a directory until it is used again."""
+        """Check a directory repeatedly until it is in use again."""
         logs, said = self._replicas.logs, {failed.offline}
         while failed in logs.directories:
             await trio.sleep(pauses.pause)
@@ -145,15 +145,15 @@ class ReturnedDirectories:
                 log.warning("log directory stays offline", directory=found.path, reason=found.offline)
 
     def _agree(self, _: MetadataImage, delta: MetadataDelta) -> None:
-        """A heartbeat that arrives late may tell the controllers that a directory failed which works again by now. Then
-        its replicas have to come back once more.
+        """A late heartbeat may report a directory as failed when it already works again. Its replicas must then be
+        brought back once more.
         """
         own = delta.cluster.brokers.get(self._replicas.config.broker_id)
         if own is None or not own.directories:
             return
         for directory in self._replicas.logs.online:
             if directory.directory_id not in own.directories:
-                error = OSError(0, "the controllers take it for failed")
+                error = OSError(0, "the controllers have marked it as failed")
                 self._replicas.storage_failed(StorageError(directory.path, "", error))
 
     def _is_registered(self, image: MetadataImage, directory: LogDirectory) -> bool:
@@ -189,7 +189,7 @@ class ReturnedDirectories:
     def _directory_failed(self, directory: LogDirectory, error: StorageError) -> None:
         if directory in self._replicas.logs.directories:
             self._replicas.storage_failed(error)
-        elif not error.is_shortage:  # a leader may have changed meanwhile, and a replica have taken its log
+        elif not error.is_shortage:  # a replica may have taken its log after a leader change
             self._replicas.take_offline(directory, error)
 
     async def _take_replicas(self) -> int:
@@ -205,7 +205,9 @@ class ReturnedDirectories:
         return count
 
     def _is_back(self, state: PartitionImage) -> bool:
-        """Whether this replica is out of use, and has its log again. If all directories work, it may begin without."""
+        """Whether this replica is out of use and has its log again. If all directories work, it may start without a
+        log.
+        """
         manager = self._replicas
         topic = manager.metadata.image.topics.by_id.get(state.topic_id)
         hosted = manager.by_id.get(state.topic_id, {}).get(state.index)

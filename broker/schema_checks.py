@@ -1,7 +1,7 @@
-"""Asks the schema registry about the schemas that produced records name, for topics that want this.
+"""Asks the schema registry about the schemas that produced records name, for topics with schema validation.
 
-A broker remembers what it was told, so it asks once for each schema of a topic. Batches that need an answer wait in
-lanes: one for each partition and connection, so that a producer's batches keep their order and nobody else waits.
+A broker caches the answers, so it asks once for each schema of a topic. Batches that need an answer wait in lanes: one
+for each partition and connection, so that a producer's batches keep their order and other producers do not wait.
 `schema_ids` decides.
 """
 
@@ -38,11 +38,11 @@ _USER: Final = "confluent.basic.auth.user.info"
 _AUTHORITIES: Final = "confluent.ssl.truststore.location"
 _MOST_KNOWN: Final = 10_000
 _MOST_QUESTIONS: Final = 10
-"""As many are under way at the same time."""
+"""The most registry requests that are under way at the same time."""
 
 
 class Registry(Protocol):
-    """As much of `barnabas.client.schemas.rest.SchemaRegistry` as is used here."""
+    """The part of `barnabas.client.schemas.rest.SchemaRegistry` that is used here."""
 
     async def uses(self, id: int) -> list[tuple[str, int]]:
         """The subjects and versions that have the schema with this id."""
@@ -55,7 +55,7 @@ class Registry(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class _Waiting:
-    """A batch whose records claim something that the broker does not know."""
+    """A batch whose records name a schema that the broker has not checked yet."""
 
     claims: Mapping[Claim, int]
     deadline: float

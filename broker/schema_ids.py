@@ -1,7 +1,7 @@
-"""Which schemas the records of a batch name, and whether these are the right ones for their topic. A core.
+"""Finds the schemas that a batch's records name, and checks that they are right for the topic. A core.
 
-Serializers for Confluent's registry write a byte 0 and the schema's id, four bytes, before the data. The registry knows
-to which subjects an id belongs. The topic's strategy says which subject it must be.
+Serializers for Confluent's registry write a zero byte and a four-byte schema id before the data. The registry knows
+which subjects an id belongs to. The topic's strategy says which subject it must be.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _WORDS: Final = re.compile(r"//[^\n]*|/\*.*?\*/|\"(?:\\.|[^\"\\])*\"|'(?:\\.|[^'
 
 
 class Claim(NamedTuple):
-    """Says that a key or value in a topic has the schema with this id."""
+    """A claim that a key or value in a topic has the schema with this id."""
 
     id: int
     topic: str
@@ -35,7 +35,7 @@ class Claim(NamedTuple):
         return self.rule.strategy != BY_TOPIC
 
     def is_right(self, subjects: Container[str], names: Iterable[str] = ()) -> bool:
-        """Whether it is, if the schema belongs to these subjects, and defines records with these names."""
+        """Whether the schema is right for the topic, given its subjects and the names of the records it defines."""
         if not self.needs_names:
             return f"{self.topic}-{self.rule.part}" in subjects
         prefix = f"{self.topic}-" if self.rule.strategy.endswith(".TopicRecordNameStrategy") else ""
@@ -43,8 +43,9 @@ class Claim(NamedTuple):
 
 
 def claims_of(batch: RecordBatch, topic: str, rules: Sequence[SchemaRule], most_bytes: int) -> dict[Claim, int]:
-    """What the records claim, each with the place of the first record that does. Those without a key or value claim
-    nothing for it. Raises WireError if a record names no schema, or cannot be read.
+    """The claims of a batch's records, each with the index of the first record that makes it.
+
+    A null key or value makes no claim. Raises WireError if a record names no schema, or cannot be read.
     """
     found: dict[Claim, int] = {}
     errors: list[RecordError] = []
@@ -68,7 +69,7 @@ def claims_of(batch: RecordBatch, topic: str, rules: Sequence[SchemaRule], most_
 
 
 def wrong(claim: Claim, place: int) -> RejectedRecords:
-    """The refusal of a batch whose record at `place` claims this."""
+    """The error for a batch whose record at `place` makes this claim."""
     subject = f"{claim.topic}-{claim.rule.part}" if not claim.needs_names else "the subject of its record's name"
     return refusal([RecordError(place, f"The schema {claim.id} of its {claim.rule.part} is not in {subject}")])
 
@@ -80,7 +81,7 @@ def refusal(errors: Sequence[RecordError]) -> RejectedRecords:
 
 
 def record_names(kind: str, text: str) -> list[str]:
-    """The full names of the records that a schema defines, as serializers name subjects after them."""
+    """The full names of the records that a schema defines, in the form that serializers use for subjects."""
     if kind == "PROTOBUF":
         return list(_message_names(text))
     try:
@@ -97,7 +98,7 @@ def record_names(kind: str, text: str) -> list[str]:
 
 
 def _message_names(text: str) -> Iterator[str]:
-    """Of all messages in a Protobuf file, with those inside of others."""
+    """The names of all messages in a Protobuf file, including nested ones."""
     package, blocks, previous = "", list[str](), ["", ""]
     for word in _WORDS.findall(text):
         if word.startswith(("//", "/*")):

@@ -58,7 +58,7 @@ _KINDS: Final[Mapping[str, tuple[type, ...]]] = {
 class TestControls:
     """See the module's text."""
 
-    __test__ = False  # for pytest, which takes every class with such a name for tests
+    __test__ = False  # pytest would collect a class with this name as tests
 
     def __init__(
         self,
@@ -92,7 +92,7 @@ class TestControls:
         action = self._actions.get(request.path.removeprefix(PREFIX))
         if action is None:
             return text_answer(404, f"not found; there are {', '.join(PREFIX + name for name in self._actions)}")
-        # A page that some browser shows cannot send this type without being asked first.
+        # A web page cannot make a browser send this content type without a CORS preflight.
         if request.method != "POST" or request.header("content-type") != "application/json":
             return text_answer(400, "only POST with Content-Type: application/json")
         await action(_arguments(await request.read()))

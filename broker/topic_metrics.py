@@ -1,6 +1,7 @@
-"""Shows on `/metrics` what clients do with each topic here, and how large its logs are.
+"""Shows on `/metrics` each topic's client activity on this broker, and the size of its logs.
 
-Requests only count (`replica_statistics.py`). Everything else is read from the logs when the page is requested.
+Requests only update counters (`replica_statistics.py`). Everything else is read from the logs when the page is
+requested.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ class Topic:
 
     @property
     def weight(self) -> tuple[int, int]:
-        """Busier topics are heavier; of idle ones, the larger."""
+        """Busier topics weigh more. Among idle topics, larger ones do."""
         return self.counts.bytes_in + self.counts.bytes_out, sum(self.sizes)
 
 
@@ -95,6 +96,6 @@ def add_topic_metrics(metrics: Metrics, manager: ReplicaManager, most: int) -> N
 
 
 def busiest(topics: list[Topic], most: int) -> list[Topic]:
-    """At most so many, and fewer if their names are long. They are in the order of their names."""
+    """The busiest topics, sorted by name. At most this many, and fewer if their names are long."""
     chosen = heapq.nlargest(most, topics, key=lambda topic: topic.weight)
     return sorted(that_fit(chosen, most, lambda topic: len(topic.name)), key=lambda topic: topic.name)

@@ -1,4 +1,4 @@
-"""Asks transaction coordinators the questions of partition leaders (AddPartitionsToTxn v4 and later, KIP-890).
+"""Sends partition leaders' questions to transaction coordinators (AddPartitionsToTxn v4 and later, KIP-890).
 
 While a request to a coordinator is under way, `QuestionQueue` (a core) gathers the next questions, and makes one
 request of them. Its shell, `TransactionQuestions`, finds the coordinators and sends the requests. A coordinator on this

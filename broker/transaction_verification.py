@@ -1,9 +1,9 @@
 """Asks the coordinator about a transaction before its first record is written to a partition (KIP-890).
 
-Before transactional records are written, `is_needed` tells whether to ask. Usually it is not needed, because the
+Before transactional records are written, `is_needed` says whether to ask. Usually it is not needed, because the
 transaction is already open in the partition. Otherwise `verify` asks once for all batches of the producer that arrive
-meanwhile, and then lets them go on in their order. If a marker arrives between the answer and the write, the answer is
-void (`storage/verification.py`).
+meanwhile, and then lets them proceed in order. If a marker arrives between the answer and the write, the answer is void
+(`storage/verification.py`).
 
 The question depends on the request's version (`Operation`). Older clients add partitions themselves, and the
 coordinator only confirms that the partition is in the transaction. For newer clients it adds the partition. It may
@@ -106,7 +106,7 @@ class TransactionVerification:
     def is_needed(self, partition: Partition, producer_id: int, epoch: int, operation: Operation) -> bool:
         """Whether the coordinator must be asked before records of this producer are written.
 
-        Raises WireError(INVALID_PRODUCER_EPOCH) for an old epoch, so that a fenced producer does not disturb the
+        Raises WireError(INVALID_PRODUCER_EPOCH) for an old epoch, so that a fenced producer does not disrupt the
         current one.
         """
         if (last := _later_epoch(partition, producer_id, epoch)) is not None:

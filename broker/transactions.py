@@ -100,7 +100,7 @@ class Transactions:
         self.coordinators.apply_delta(delta, image)
         self.sender.leaders_changed()
 
-    # Where things are
+    # Lookups
 
     def _leader_of(self, topic: str, index: int) -> int | None:
         """See `LeaderOf`. A partition that is not in the image was deleted, because a coordinator's image has every
@@ -115,7 +115,7 @@ class Transactions:
         leader = self._leader_of(coordinators.topic, coordinators.partition_for(transactional_id))
         return None if leader == NO_LEADER else leader
 
-    # Between the parts
+    # Messages between the parts
 
     def _complete(self, order: MarkerOrder, waiter: Waiter) -> None:
         """Every partition has its marker."""

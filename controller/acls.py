@@ -1,4 +1,4 @@
-"""CreateAcls and DeleteAcls: who may do what, as the cluster's metadata have it."""
+"""CreateAcls and DeleteAcls: change the ACLs in the cluster's metadata."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ from barnabas.replicated.runtime import Result
 from barnabas.server.acl_requests import check_filter, filter_of
 
 _MOST_DELETED: Final = 10_000
-"""In one request, as in Apache Kafka."""
+"""The limit for one request, as in Apache Kafka."""
 
 
 def handle_create_acls(
     state: ControllerState, request: CreateAclsRequest, _: RequestContext
 ) -> Result[MetadataRecord, CreateAclsResponse]:
-    """An ACL that exists already is no error. The others are created if one is refused."""
+    """An ACL that already exists is not an error. If one ACL is refused, the others are still created."""
     _check_can_have_acls(state)
     response = CreateAclsResponse()
     new: dict[Acl, MetadataRecord] = {}
@@ -96,7 +96,7 @@ def _checked(asked: CreateAclsRequest.AclCreation) -> Acl:
 
 
 def _mistake(acl: Acl) -> str | None:
-    """Why there cannot be such an ACL."""
+    """The reason why this ACL is invalid."""
     if acl.resource == AclResource.CLUSTER and acl.name != CLUSTER_NAME:
         return f"The only valid name for the CLUSTER resource is {CLUSTER_NAME}"
     if not acl.name:

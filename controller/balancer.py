@@ -1,20 +1,20 @@
 """The balancer (`barnabas.balancer.enable`): the active controller moves partitions by itself, a few at a time.
 
-`metadata/balancing.py` plans: replicas leave brokers that are drained or gone, and others even out what brokers hold.
-This core decides when to plan, and which moves begin. The moves are ordinary reassignments. These rules hold:
+`metadata/balancing.py` plans the moves, which empty drained or gone brokers and even out the load. This core decides
+when to plan, and which moves begin. The moves are ordinary reassignments. These rules hold:
 
 - A broker is gone if it was fenced and silent for `broker_absent`, or if it was unregistered. It is drained if all its
   log directories are cordoned.
-- A few moves begin together, small ones first. The next ones begin when no partition moves any more, so nothing begins
-  while an operator moves partitions.
+- A few moves begin together, small ones first. The next ones begin when no partition is moving, so nothing begins while
+  an operator moves partitions.
 - Nothing begins while a replica is out of sync, unless its broker is gone.
-- A partition without a leader stays where it is, because nobody could copy it.
+- A partition without a leader stays where it is, because there is no leader to copy from.
 - If an operator cancels a move, the partition is left alone for `cancelled_pause`.
-- A move that cannot end, for example because its target is gone, is taken back.
+- A move that cannot finish, for example because its target is gone, is rolled back.
 
-A new active controller needs nothing but the metadata log. It shows the moves under way, which of them the balancer
-began (`balancer_rate`), and which an operator cancelled (`cancelled`). The new controller makes its own plan once all
-brokers have reported their load to it. It counts times of absence and pauses again from its start.
+A new active controller needs nothing but the metadata log. The log shows the moves under way, which of them the
+balancer began (`balancer_rate`), and which an operator cancelled (`cancelled`). The new controller makes its own plan
+once all brokers have reported their load to it. It measures absences and pauses from its own start.
 """
 
 from __future__ import annotations
@@ -56,12 +56,12 @@ class BalancerDecision:
 
 
 Decision = tuple[list[PartitionChangeRecord], BalancerDecision | None]
-"""The records, and what to log. None if there is no news."""
+"""The records, and what to log. None if there is nothing new to log."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Brokers:
-    """The brokers as the balancer sees them. Those that are fenced for a short time are in no set."""
+    """The brokers as the balancer sees them. A broker that was only recently fenced is in no set."""
 
     taking: frozenset[int]
     drained: frozenset[int]
@@ -86,17 +86,17 @@ class _Brokers:
 
 
 class Balancer:
-    """See the module. Times are seconds of any one clock."""
+    """See the module. Times are in seconds on a single clock."""
 
     def __init__(self, config: BalancerConfig | None) -> None:
-        """None: it is off."""
+        """A configuration of None turns the balancer off."""
         self._config = config
         self._look_at = math.inf
         self._moves: list[Move[PartitionKey]] = []
         """Planned, and not begun."""
         self._planned_for: _Brokers | None = None
         self._cancelled: dict[PartitionKey, float] = {}
-        """Partitions of which an operator cancelled the move, and since when this controller knows."""
+        """Partitions whose move an operator cancelled, with the time when this controller learned of it."""
         self.waits_for = ""
         """Why no move begins. Empty if it is off, or while its own moves are under way."""
         self.begun = 0
@@ -126,7 +126,7 @@ class Balancer:
         return self._look_at
 
     def moves_ended(self, now: float) -> None:
-        """No partition moves any more, so the next ones may begin."""
+        """No partition is moving any more, so the next moves may begin."""
         if self._config is not None:
             self._look_at = min(self._look_at, now)
 
@@ -135,7 +135,7 @@ class Balancer:
         self._cancelled[key] = now
 
     def decide(self, state: ControllerState, now: float) -> Decision:
-        """Begin the next moves, take some back, or wait."""
+        """Begin the next moves, roll some back, or wait."""
         config = self._config
         assert config is not None
         self._look_at = now + config.interval
@@ -144,7 +144,7 @@ class Balancer:
         if records := self._stuck(state, brokers):
             return records, BalancerDecision(
                 "balancer takes moves back",
-                "they cannot end where a broker or its disk is gone or drained",
+                "they cannot finish, because a target broker or its disk is gone or drained",
                 tuple(_text(topics, (record.topic_id, record.partition_id), record.replicas) for record in records),
             )
         moving = [*_moving(topics)]
@@ -165,7 +165,7 @@ class Balancer:
         return [], BalancerDecision("balancer waits", why) if news else None
 
     def _stuck(self, state: ControllerState, brokers: _Brokers) -> list[PartitionChangeRecord]:
-        """The ways back of its moves that cannot end."""
+        """The records that roll back the balancer's moves that cannot finish."""
         records = []
         for partition in _moving(state.image.topics):
             targets = set(arriving_replicas(partition))
@@ -191,7 +191,7 @@ class Balancer:
     def _plan(self, state: ControllerState, brokers: _Brokers, now: float) -> list[Move[PartitionKey]]:
         """The next moves. Brokers that leave are emptied first, beginning with their smallest partitions.
 
-        There is a plan for one portion after another, because a single one could keep the controller busy for seconds.
+        It plans one portion at a time, because a single full plan could keep the controller busy for seconds.
         """
         registered, loads, topics = state.image.cluster.brokers, state.loads, state.image.topics
         listed = [
@@ -223,14 +223,14 @@ class Balancer:
         moves = [*self._next_moves(topics, brokers, now)]
         if not moves:
             return self._wait(BALANCED)
-        # A replica must be copied faster than records are written, or its move would never end.
+        # A replica must be copied faster than records are written, or its move would never finish.
         written = sum(state.loads.of(partition)[1] for _, partition in moves)
         rate = min(max(self._config.rate, 2 * written), MOST_RATE)
         records = [begun(state, partition, move.after, rate) for move, partition in moves]
         self.waits_for = ""
         self.begun += len(moves)
         if all(set(move.after) == set(move.before) for move, _ in moves):
-            self._look_at = now  # these moves end at once
+            self._look_at = now  # these moves finish at once
         return [record for record in records if record is not None], BalancerDecision(
             "balancer moves partitions",
             "; ".join(dict.fromkeys(brokers.reason(move) for move, _ in moves)),
@@ -242,7 +242,7 @@ class Balancer:
     def _next_moves(
         self, topics: TopicsImage, brokers: _Brokers, now: float
     ) -> Iterator[tuple[Move[PartitionKey], PartitionImage]]:
-        """As many as may run together. Those that only change the order of replicas end at once, and do not count."""
+        """As many moves as may run together. Moves that only reorder replicas finish at once, and do not count."""
         assert self._config is not None
         copies = 0
         for _ in range(_PORTION):
@@ -277,14 +277,14 @@ def _brokers(state: ControllerState, now: float, absent: float) -> _Brokers:
 
 
 def _moving(topics: TopicsImage) -> Iterator[PartitionImage]:
-    """The partitions on their way to other brokers. Without a leader none gets there, so nobody should wait for it."""
+    """The partitions that are moving to other brokers. Leaderless ones cannot finish, so they are left out."""
     return (partition for partition in topics.reassigning() if partition.leader != NO_LEADER)
 
 
 def _reason_to_wait(state: ControllerState, brokers: _Brokers) -> str:
-    """Why no move may begin now, though nothing moves. Empty if one may."""
+    """Why no move may begin now, although nothing is moving. Empty if a move may begin."""
     if not state.image.features.is_upgraded:
-        return "the previous release cannot end reassignments: run barnabas features upgrade"
+        return "the previous release cannot complete reassignments: run barnabas features upgrade"
     silent = state.loads.missing(broker.id for broker in state.image.cluster.unfenced())
     if silent:
         return f"the load of {_names(silent)} is not known yet"

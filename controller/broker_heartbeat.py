@@ -31,8 +31,8 @@ def handle_broker_heartbeat(
 ) -> Result[MetadataRecord, HeartbeatAnswer]:
     """v1 added the failed log directories.
 
-    The time of the heartbeat is noted in `state.heartbeats`, and the load in `state.loads`. They are not replicated, so
-    this is no decision.
+    The time of the heartbeat is noted in `state.heartbeats`, and the load in `state.loads`. Neither is replicated, so
+    this needs no records.
     """
     broker = state.registered(request.broker_id, request.broker_epoch)
     caught_up = request.current_metadata_offset >= broker.epoch
@@ -49,7 +49,7 @@ def handle_broker_heartbeat(
                     broker_id=broker.id, broker_epoch=broker.epoch, cordoned_log_dirs=tuple(cordoned)
                 )
             )
-    # A broker must get its answer quickly, even if the disks are slow to commit what others asked for.
+    # A broker must get its answer quickly, even if the disks are slow to commit other requests.
     is_committed = state.committed_image.cluster.broker(broker.id) == broker
     fenced = change is fence or (broker.fenced and change is not unfence)
     response = HeartbeatAnswer(

@@ -1,4 +1,4 @@
-"""The load of brokers, as they report it with their heartbeats: the balancer decides by it.
+"""The load that brokers report with their heartbeats, which the balancer uses for its decisions.
 
 It is not replicated. A new active controller asks every broker at its first heartbeat, and the balancer waits until all
 have answered. `protocol/broker_load.py` shows how a report comes in parts.
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from barnabas.protocol.broker_load import Heartbeat
 
 Load = tuple[int, int]
-"""The size of a partition in bytes, and how many bytes a second are written to it."""
+"""The size of a partition in bytes, and the bytes written to it per second."""
 
 _UNKNOWN: Final[Load] = (0, 0)
 
@@ -33,7 +33,7 @@ class _Report:
 
 
 class BrokerLoads:
-    """See the module. Times are seconds of any one clock."""
+    """See the module. Times are in seconds on a single clock."""
 
     def __init__(self, interval: float | None) -> None:
         """A broker reports again after `interval` seconds. None: no broker ever reports."""
@@ -55,14 +55,15 @@ class BrokerLoads:
         self._next.pop(broker_id, None)
 
     def heard(self, broker_id: int, part: Heartbeat.LoadPart | None, now: float) -> int:
-        """A heartbeat has arrived, with a part of a report or without. Returns which part the next one should have: the
-        place of its first partition, or `NOTHING_WANTED`.
+        """A heartbeat has arrived, perhaps with a part of a report.
+
+        Returns the part that the next heartbeat should carry: the position of its first partition, or `NOTHING_WANTED`.
         """
         if self._interval is None or now < self._next.get(broker_id, -inf):
             return NOTHING_WANTED
         report = self._arriving.setdefault(broker_id, _Report())
         if part is None or part.start != report.received:
-            self._arriving[broker_id] = _Report()  # it begins, or a part was lost
+            self._arriving[broker_id] = _Report()  # a new report, or a part was lost
             return 0
         report.capacity = part.capacity
         for topic in part.topics:
@@ -76,7 +77,7 @@ class BrokerLoads:
         return NOTHING_WANTED
 
     def missing(self, broker_ids: Iterable[int]) -> list[int]:
-        """Those that have not reported yet."""
+        """The brokers that have not reported yet."""
         return [broker_id for broker_id in broker_ids if broker_id not in self._reports]
 
     def capacity(self, broker_id: int) -> int | None:

@@ -79,7 +79,7 @@ def handle_broker_registration(
     """v2 added the log directories, v3 the epoch of the last clean shutdown.
 
     If the same process registers again, its registration is updated, and it keeps its epoch and its fenced state. A
-    broker does so when a log directory works again that had failed.
+    broker does so when a failed log directory works again.
     """
     _check_cluster(state, request.cluster_id)
     existing = state.image.cluster.broker(request.broker_id)
@@ -150,9 +150,7 @@ def handle_controller_registration(
 def handle_unregister_controller(
     state: ControllerState, request: UnregisterControllerRequest, _: RequestContext
 ) -> Result[MetadataRecord, UnregisterControllerResponse]:
-    """Forget a controller, which no longer limits the levels of features then. If it runs, it registers again at its
-    next start.
-    """
+    """Forget a controller, so that it no longer limits feature levels. It registers again if it restarts."""
     known = state.image.cluster.controllers.get(request.controller_id)
     if known is None:
         raise WireError(

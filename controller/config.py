@@ -12,8 +12,8 @@ from barnabas.protocol.dataclass import dataclass
 class BalancerConfig:
     """The configuration of the balancer. Times are in seconds.
 
-    `rate`: bytes a second that each broker may copy for it. `interval`: between two reports of a broker's load, and
-    between two looks at the cluster while nothing moves.
+    `rate`: the bytes per second that each broker may copy for the balancer. `interval`: the time between two load
+    reports of a broker, and between two checks of the cluster while nothing is moving.
     """
 
     broker_absent: float = 1800.0
@@ -25,9 +25,7 @@ class BalancerConfig:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TokenConfig:
-    """The configuration of delegation tokens. `check_interval` is in seconds, between two looks for tokens that have
-    ended.
-    """
+    """The configuration of delegation tokens. `check_interval` is the seconds between checks for expired tokens."""
 
     secret: str = field(repr=False)
     max_lifetime_ms: int = 604_800_000
@@ -56,5 +54,5 @@ class ControllerConfig:
     tokens: TokenConfig | None = None
     """None: there are no delegation tokens."""
     checks_acls: bool = False
-    """Whether `authorizer.class.name` is set. Otherwise nobody can create ACLs."""
+    """Whether `authorizer.class.name` is set. Without it, ACLs cannot be created."""
     static_configs: Mapping[str, str] = field(default_factory=dict)

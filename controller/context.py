@@ -1,4 +1,4 @@
-"""The circumstances of a request, as far as the controller's decision may depend on them."""
+"""The context of a request that the controller's decision may depend on."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from barnabas.server.principal import ANONYMOUS, Principal
 
 @dataclass(frozen=True, slots=True)
 class RequestContext:
-    """`version` is the request's, `now` in seconds of any one clock, and `clock_ms` the time of day since 1970."""
+    """`version` is the request's. `now` is in seconds on a single clock, and `clock_ms` is Unix time in ms."""
 
     version: int
     now: float
@@ -19,4 +19,4 @@ class RequestContext:
     """The sender. For a forwarded request this is the client, not the broker."""
     clock_ms: int = 0
     mutations: Mutations = field(default_factory=Mutations)
-    """Counts what the client creates and deletes."""
+    """Counts the partitions that the client creates and deletes."""

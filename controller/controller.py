@@ -1,12 +1,12 @@
 """The controller core: the replicated machine that decides the cluster's metadata.
 
 Decisions use the newest image, which includes uncommitted records. The image of each batch is kept until the batch is
-committed, so the controller can go back without a replay when it loses the lead. The handlers are in one file for each
-subject, and `server/apis.py` says where. This file adds the decisions that are due by time: expired sessions, leaders
-out of balance, partitions that wait for an unclean election, delegation tokens that end, and what the balancer moves.
+committed, so the controller can go back without a replay when it loses leadership. The handlers are in one file for
+each subject, and `server/apis.py` says where. This file adds the timed decisions: expired sessions, leaders out of
+balance, partitions that wait for an unclean election, expired delegation tokens, and the balancer's moves.
 
-The driver appends and commits through `replicated.runtime.Runtime`, calls `handle_deadline` when `next_deadline`
-has come, and tells of closed connections.
+The driver appends and commits through `replicated.runtime.Runtime`, calls `handle_deadline` when `next_deadline` has
+come, and reports closed connections.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ REBALANCE_DELAY = 5.0
 """Seconds that a preferred leader must be in sync again before it may lead again."""
 
 STOOD_STILL = 1.0
-"""If a timer is late by more seconds, this process stood still, and the brokers may have been heard in time."""
+"""If a timer is later than this many seconds, this process has stalled, and heartbeats may have arrived in time."""
 
 Decision = Result[MetadataRecord, Any]
 Decide = Callable[[ControllerState, Any, RequestContext], Decision]
@@ -82,7 +82,7 @@ class Counts:
 
 
 class Controller:
-    """See the module. Times are seconds of any one clock."""
+    """See the module. Times are in seconds on a single clock."""
 
     def __init__(self, config: ControllerConfig, random: Randomness, new_uuid: Callable[[], bytes]) -> None:
         self.state = ControllerState(config, random, new_uuid)
@@ -102,7 +102,7 @@ class Controller:
 
     @property
     def committed_image(self) -> MetadataImage:
-        """The newest image that will never be taken back."""
+        """The newest image that will never be reverted."""
         return self.state.committed_image
 
     # -- decide --------------------------------------------------------------------------------------------------
@@ -141,7 +141,7 @@ class Controller:
         self.balancer.deactivate()
 
     def heartbeat_connection_closed(self, broker_id: int, broker_epoch: int, now: float) -> None:
-        """The connection with this broker's heartbeats has closed. The broker has the grace time to come back."""
+        """The connection with this broker's heartbeats has closed. The broker has the grace period to reconnect."""
         broker = self.image.cluster.broker(broker_id)
         if self._active and broker is not None and broker.epoch == broker_epoch:
             self.state.heartbeats.connection_closed(broker_id, now)

@@ -1,7 +1,7 @@
 """CreateDelegationToken, RenewDelegationToken and ExpireDelegationToken (KIP-48).
 
 With a token, a program can log in as its owner without the owner's password. Its secret is an HMAC of its id, so the
-metadata hold no secret: every node that knows `delegation.token.secret.key` can calculate it.
+metadata holds no secret: every node that knows `delegation.token.secret.key` can calculate it.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ _FIRST_VERSION_WITH_REQUESTER: Final = 3
 def handle_create_delegation_token(
     state: ControllerState, request: CreateDelegationTokenRequest, context: RequestContext
 ) -> Decision:
-    """v3 added the owner, who may be somebody else than the sender."""
+    """v3 added the owner, who may differ from the sender."""
     owner = context.principal
     if request.owner_principal_name:
         owner = Principal(request.owner_principal_name, request.owner_principal_type or _USER)
@@ -83,7 +83,7 @@ def handle_create_delegation_token(
 def handle_renew_delegation_token(
     state: ControllerState, request: RenewDelegationTokenRequest, context: RequestContext
 ) -> Result[MetadataRecord, RenewDelegationTokenResponse]:
-    """The owner and the renewers may do so, until the token has reached its longest lifetime."""
+    """The owner and the renewers may renew a token, up to its maximum lifetime."""
     config = _check(state, context)
     token = _find(state, config, request.hmac)
     _check_not_expired(token, context.clock_ms)
@@ -99,7 +99,7 @@ def handle_renew_delegation_token(
 def handle_expire_delegation_token(
     state: ControllerState, request: ExpireDelegationTokenRequest, context: RequestContext
 ) -> Result[MetadataRecord, ExpireDelegationTokenResponse]:
-    """A negative period ends the token at once."""
+    """A negative period expires the token at once."""
     config, now = _check(state, context), context.clock_ms
     token = _find(state, config, request.hmac)
     _check_renewer(token, context.principal)
@@ -112,14 +112,14 @@ def handle_expire_delegation_token(
 
 
 def expired_tokens(state: ControllerState, clock_ms: int) -> Iterator[MetadataRecord]:
-    """Records that remove tokens which have ended."""
+    """Records that remove expired tokens."""
     ended = [token for token in state.image.users.tokens.values() if token.expiry_timestamp_ms < clock_ms]
     for token in ended[:MOST_AT_ONCE]:
         yield RemoveDelegationTokenRecord(token_id=token.token_id)
 
 
 def _check(state: ControllerState, context: RequestContext) -> TokenConfig:
-    """A token cannot make others, and who has not logged in cannot have one."""
+    """The client must be authenticated, and not by a token."""
     if context.principal == ANONYMOUS or context.principal.token_authenticated:
         raise WireError(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
     if state.config.tokens is None:

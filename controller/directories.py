@@ -1,15 +1,16 @@
 """The log directory of each replica, as brokers report it, and new leaders when a directory fails (KIP-858).
 
-A broker reports the directory of a replica (AssignReplicasToDirs) if the metadata name another one. This file and
+A broker reports the directory of a replica (AssignReplicasToDirs) if the metadata names another one. This file and
 `isr.py` keep these rules:
 
 - If a replica is in the ISR or the ELR, or is the last known leader, one of three things is true: it is in the
-  directory that the metadata name, its directory is `DIRECTORY_LOST`, or the broker has not reported the directory yet.
+  directory that the metadata names, its directory is `DIRECTORY_LOST`, or the broker has not reported the directory
+  yet.
 - If a directory fails, or is missing when the broker registers, its replicas get `DIRECTORY_LOST` until the broker
   reports another one. Meanwhile they neither lead nor join an ISR.
-- A disk may come back with its data, or a new one may replace it. Only the broker can tell. Before it creates a
-  missing log again, it reports `DIRECTORY_LOST`, and from then on the replica cannot be elected. So an empty replica is
-  never mistaken for one with committed records.
+- A disk may come back with its data, or a new one may replace it. Only the broker can tell. Before it creates a missing
+  log again, it reports `DIRECTORY_LOST`, and from then on the replica cannot be elected. So an empty replica is never
+  mistaken for one with committed records.
 """
 
 from __future__ import annotations
@@ -118,7 +119,7 @@ def changes_without_directories(
     state: ControllerState, broker_id: int, lost: Collection[bytes]
 ) -> Iterator[PartitionChangeRecord]:
     """Elect other leaders for the replicas in these directories of a running broker. This includes replicas whose
-    directory the broker has not reported yet. It takes them back when it does.
+    directory the broker has not reported yet. The broker gets those back when it reports them.
     """
     for partition in state.image.topics.hosted_by(broker_id):
         directory = partition.directory(broker_id)

@@ -1,11 +1,11 @@
 """The driver of the controller core: quorum, requests and timers in, appends and replies out.
 
 The quorum reports the leader and the committed records. A new leader is the active controller once it has replayed all
-earlier epochs. Then requests are decided, the decisions are appended, and the replies leave when they are committed.
-Decisions that are due by time go the same way.
+earlier epochs. Then requests are decided, the decisions are appended, and the replies are sent when they are committed.
+Timed decisions take the same path.
 
-If an invariant breaks in a decision, or while it is replayed, this node gives up the lead, because another one may do
-better. If it breaks while committed records are replayed, every node has the same problem, and the process ends.
+If an invariant breaks in a decision, or while it is replayed, this node resigns, because another one may do better. If
+it breaks while committed records are replayed, every node has the same problem, and the process exits.
 """
 
 from __future__ import annotations
@@ -106,7 +106,7 @@ class ControllerDriver:
             self.runtime.commit(batches[-1].last_offset)
 
     def restore(self, image: MetadataImage) -> None:
-        """Take over the image of a snapshot. What this node has replayed ends before it."""
+        """Load the image of a snapshot, which ends after everything that this node has replayed."""
         self.controller.restore(image)
         self.runtime.restored(image.offset)
 

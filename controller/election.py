@@ -87,8 +87,8 @@ def changes_with(state: ControllerState, broker_id: int) -> Iterator[PartitionCh
 def changes_after_min_isr(
     state: ControllerState, configs: ConfigsImage, topic_name: str | None
 ) -> Iterator[PartitionChangeRecord]:
-    """min.insync.replicas changes for one topic or for all. Partitions that reach the new value lose their eligible
-    replicas.
+    """min.insync.replicas changes for one topic or for all topics. Partitions that reach the new value lose their
+    eligible replicas.
 
     Otherwise the ISR could commit records that the eligible replicas do not have. `configs` is the new configuration.
     """
@@ -105,7 +105,7 @@ def changes_after_min_isr(
 
 
 def preferred_elections(state: ControllerState, most: int = MAX_ELECTIONS) -> Iterator[PartitionChangeRecord]:
-    """Return the lead to the first replicas that are in sync, for at most this many partitions."""
+    """Return leadership to preferred replicas that are in sync, for at most this many partitions."""
     topics = state.image.topics
     for partition in topics.without_preferred_leader():
         if most <= 0:

@@ -51,8 +51,8 @@ def handle_update_features(
 
     Since v1 there are upgrade types and validate_only. Since v2 there is one error for the whole request.
 
-    `kafka-features upgrade --release-version 4.4` names every feature of that release. Those that are not there yet are
-    left out, and the answer names them.
+    `kafka-features upgrade --release-version 4.4` names every feature of that release. Features that Barnabas does not
+    have yet are left out, and the answer names them.
     """
     records: list[MetadataRecord] = []
     response = UpdateFeaturesResponse()
@@ -110,7 +110,7 @@ def _reason_not_supported(state: ControllerState, name: str, level: int) -> str 
         reason = reason or _reason_outside(f"Broker {broker_id}", broker.features.get(name), level)
     for controller_id, controller in sorted(state.image.cluster.controllers.items()):
         if controller_id == state.config.node_id:
-            continue  # its registration may still be that of the release before
+            continue  # its registration may still be from the previous release
         reason = reason or _reason_outside(f"Controller {controller_id}", controller.features.get(name), level)
     return reason
 

@@ -1,4 +1,4 @@
-"""Gives a forwarded request that is repeated the answer that it got first (`metadata.answered`)."""
+"""Answers a repeated forwarded request with its original answer (`metadata.answered`)."""
 
 from __future__ import annotations
 

@@ -4,15 +4,15 @@ This is the only part of the controller's state that is not replicated, so a new
 becomes stale, and is then fenced, in one of two ways (the second is ours):
 
 - It sends no heartbeat for the session timeout.
-- The connection with its heartbeats closes, and it does not come back within the grace time. A new leader has no
-  connections yet, so it treats all of them as closed, and waits `FIRST_CONTACT` grace times. Living brokers look for
+- The connection with its heartbeats closes, and it does not come back within the grace period. A new leader has no
+  connections yet, so it treats all of them as closed, and waits `FIRST_CONTACT` grace periods. Live brokers look for
   the new leader at once, and have time to find it even if the old one hangs. A broker that died together with the old
   leader does not keep its partitions for a whole session.
 
-Fencing is always safe: at worst, a living broker has to ask to be unfenced.
+Fencing is always safe: at worst, a live broker has to ask to be unfenced.
 
-It also keeps how far each broker has replayed the metadata. A controlled shutdown is granted only when all other
-brokers know the new leaders.
+This module also tracks how far each broker has replayed the metadata. A controlled shutdown is granted only when all
+other brokers know the new leaders.
 """
 
 from __future__ import annotations
@@ -23,12 +23,10 @@ from typing import Final
 from barnabas.protocol.dataclass import dataclass
 
 FIRST_CONTACT: Final = 4
-"""The number of grace times that a new leader waits for a broker's first heartbeat."""
+"""The number of grace periods that a new leader waits for a broker's first heartbeat."""
 
 LEAST_FIRST_CONTACT: Final = 1.0
-"""The least number of seconds for this, because the time to find a new leader does not depend on the configured
-grace.
-"""
+"""The minimum wait in seconds, because the time to find a new leader does not depend on the configured grace period."""
 
 
 @dataclass(slots=True)
@@ -44,7 +42,7 @@ class _Contact:
 
 
 class Heartbeats:
-    """Times are seconds of any one clock."""
+    """Times are in seconds on a single clock."""
 
     __slots__ = ("_by_last_heard", "_closed", "_contacts", "_reconnect_grace", "_session_timeout")
 
@@ -124,17 +122,18 @@ class Heartbeats:
                 self._closed.add(broker_id)
 
     def renew(self, now: float) -> None:
-        """This node itself stood still. Heartbeats from that time are still unread, so all sessions start again."""
+        """This node itself has stalled. Heartbeats from that time are still unread, so all sessions start again."""
         for contact in self._contacts.values():
             contact.last_heard = now
             if contact.closed_at is not None:
                 contact.closed_at = now
 
     def has_session(self, broker_id: int, now: float) -> bool:
-        """Whether the broker is surely alive, fenced or not: this leader has heard from it lately, and it is connected.
+        """Whether the broker is certainly alive, fenced or not: this leader has heard from it recently, and it is
+        connected.
 
-        If this leader knows a broker only from the log, the broker may have died before. So a new process of it is
-        accepted at once.
+        If this leader knows a broker only from the log, the broker may have died before. So a new process with its id
+        is accepted at once.
         """
         contact = self._contacts.get(broker_id)
         return (

@@ -102,9 +102,9 @@ def _altered(
 def _directories(state: ControllerState, partition: PartitionImage, isr: tuple[int, ...]) -> tuple[bytes, ...]:
     """The partition's directories, with a correction for a replica that joins the ISR.
 
-    An in-sync replica is in some directory of its broker. If the metadata name a directory that the broker no longer
+    An in-sync replica is in some directory of its broker. If the metadata names a directory that the broker no longer
     has, its disk was replaced, and the broker's report (AssignReplicasToDirs) is still on its way. But a replica in a
-    failed directory must not join because its leader has not heard of the failure yet.
+    failed directory must not join, even if its leader has not heard of the failure yet and asks for it.
     """
     for member in isr:
         broker = state.image.cluster.brokers[member]

@@ -67,7 +67,7 @@ class ControllerStatus:
 
 
 def add_controller_metrics(metrics: Metrics, driver: ControllerDriver, status: ControllerStatus) -> None:
-    """The cluster as this controller knows it, and what it decides."""
+    """Metrics of the cluster as this controller knows it, and of its decisions."""
     counts = driver.controller.counts
     metrics.gauge("barnabas_active_controller", "1 on the active controller", lambda: int(driver.active))
     metrics.gauge(

@@ -1,6 +1,7 @@
 """Limits how many partitions clients create and delete (`controller_mutation_rate`, KIP-599). A core.
 
-Older versions of a request are carried out in any case, and only the pause tells their clients that they did too much.
+Requests of older versions are always carried out. Only the throttle time tells those clients that they exceeded the
+quota.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ class Mutations:
         """Seconds for which the client must pause."""
 
     def add(self, partitions: int) -> None:
-        """Raises THROTTLING_QUOTA_EXCEEDED if the client has done too much before."""
+        """Raises THROTTLING_QUOTA_EXCEEDED if the client has already exceeded its quota."""
         if self._bucket is None:
             return
         if self._is_strict:
@@ -58,7 +59,7 @@ class MutationQuota:
     def of_request(
         self, quotas: QuotasImage, user: str, client_id: str, api_key: ApiKey, version: int, now: float
     ) -> Mutations:
-        """To count what a request does. `quotas` are those of the newest image."""
+        """The counter for one request's mutations. `quotas` come from the newest image."""
         if api_key not in _FIRST_STRICT:
             return Mutations()
         if quotas is not self._configured:

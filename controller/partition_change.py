@@ -1,8 +1,9 @@
 """One change of a partition: its replicas, its leader, its ISR, and its eligible leader replicas (KIP-966).
 
-What it keeps true, from any legal state to the next:
+Every change keeps these invariants:
 
-- The leader is in the ISR, and the ISR is a part of the replicas. If no member of the ISR may lead, there is no leader.
+- The leader is in the ISR, and the ISR is a subset of the replicas. If no member of the ISR may lead, there is no
+  leader.
 - Eligible leader replicas (ELR) have left the ISR but have every committed record. This is certain only while the high
   watermark cannot move, that is while the ISR is smaller than min.insync.replicas. When the ISR is large enough, the
   ELR becomes empty. No replica is in both.

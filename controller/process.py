@@ -2,10 +2,10 @@
 
     start   lock and check the log directory; bind the listeners; open the metadata log; take part in the quorum; serve
             -> ready once a leader is known and everything committed is replayed -> register with the active controller
-    stop    give up the lead, and let the others know -> read no more requests -> answer what waits -> close the log
+    stop    resign, and let the others know -> read no more requests -> answer pending ones -> close the log
 
-Cancelling has the effect of a crash: everything important is on disk already. There is no global state, so any number
-of nodes can run in one event loop.
+Cancelling has the effect of a crash, but everything important is on disk already. There is no global state, so any
+number of nodes can run in one event loop.
 """
 
 from __future__ import annotations
@@ -69,8 +69,7 @@ _HANDOVER_SECONDS: Final = 0.5
 class ControllerHandle:
     """A running controller.
 
-    `ready` tells whether a leader is known and everything is replayed. `wait_ready` waits for the first time that this
-    is so.
+    `ready` says whether a leader is known and everything is replayed. `wait_ready` waits until that is first true.
     """
 
     node_id: int
@@ -88,7 +87,7 @@ class ControllerHandle:
 
 @dataclass(frozen=True, slots=True)
 class MetadataHome:
-    """The log directory of the metadata log, and its owner. This process has locked it."""
+    """The directory of the metadata log, and its owner. This process has locked it."""
 
     disk: Disk
     owner: MetaProperties
@@ -169,7 +168,7 @@ class _ControllerNode:
         self._status: ControllerStatus
 
     async def run(self, stop: StopRequest, task_status: trio.TaskStatus[ControllerHandle]) -> None:
-        """Run from binding the listeners to the orderly end."""
+        """Run from binding the listeners until the orderly shutdown."""
         await self._server.bind()
         http = await bind_pages(
             self._settings,
@@ -284,7 +283,7 @@ class _ControllerNode:
         await register(identity, self._driver, lambda: self._quorum.leader, self._to_controllers)
 
     async def _stop(self) -> None:
-        """Hand over the lead, and answer open requests. Takes no longer than configured."""
+        """Hand over leadership, and answer open requests. Takes no longer than configured."""
         with trio.move_on_after(self._settings.seconds("barnabas.shutdown.timeout.ms")):
             if self._quorum.is_leader:
                 self._quorum.resign()

@@ -13,8 +13,8 @@ BLOCK_SIZE = 1000
 _MOST = (1 << 63) - 1
 _IDS_AN_EPOCH = 10 * BLOCK_SIZE
 """After the controllers were restored from a backup, the metadata may name ids that were already given out. So when all
-controllers start, the quorum's epoch becomes the time in seconds, and ids go on from so many times this epoch: higher
-than any id given out before.
+controllers start, the quorum's epoch becomes the time in seconds, and ids continue from the epoch multiplied by this
+number. That is higher than any id given out before.
 """
 
 

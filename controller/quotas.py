@@ -1,4 +1,4 @@
-"""AlterClientQuotas: clients get limits, and lose them (KIP-546)."""
+"""AlterClientQuotas: sets and removes client quotas (KIP-546)."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ _MOST_OF_CLIENTS: Final = {
     CONTROLLER_MUTATION_RATE: math.inf,
 }
 _MOST_OF_ADDRESSES: Final = {CONNECTION_CREATION_RATE: 2**31 - 1}
-"""The largest legal values by key. Those that are finite are of whole numbers."""
+"""The largest legal values by key. Keys with a finite maximum take only whole numbers."""
 _FRACTION: Final = 1e-6
 
 
 def handle_alter_client_quotas(
     state: ControllerState, request: AlterClientQuotasRequest, _: RequestContext
 ) -> Result[MetadataRecord, AlterClientQuotasResponse]:
-    """Each entity's limits are all changed or none. If an entity is named again, its first changes count."""
+    """Each entity's limits change completely or not at all. If an entity is named twice, its first entry counts."""
     records: list[MetadataRecord] = []
     outcomes: dict[Entity, WireError | None] = {}
     for entry in request.entries:

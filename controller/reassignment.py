@@ -36,7 +36,7 @@ _Ongoing = ListPartitionReassignmentsResponse.OngoingPartitionReassignment
 def handle_alter_partition_reassignments(
     state: ControllerState, request: AlterPartitionReassignmentsRequest, _: RequestContext
 ) -> Result[MetadataRecord, AlterPartitionReassignmentsResponse]:
-    """v1 may forbid other replication factors. Each partition succeeds or fails by itself."""
+    """Since v1 a request may forbid changes of the replication factor. Each partition succeeds or fails by itself."""
     if not request.topics:
         return Result([], AlterPartitionReassignmentsResponse())
     state.check_upgraded("reassignments")
@@ -100,14 +100,14 @@ class _Changes:
 def begun(
     state: ControllerState, partition: PartitionImage, replicas: Sequence[int], balancer_rate: int = 0
 ) -> PartitionChangeRecord | None:
-    """The start of the partition's move to these registered brokers. None if it is there already."""
+    """The record that starts the partition's move to these registered brokers. None if it is already there."""
     brokers = state.image.cluster.brokers
     placed = planned(partition, replicas, lambda broker_id: brokers[broker_id].default_directory, balancer_rate)
     return change_partition(partition, rules_for(state, placed), placed=placed)
 
 
 def undone(state: ControllerState, partition: PartitionImage, *, cancelled: bool) -> PartitionChangeRecord | None:
-    """The partition's way back to the brokers from before its move. `cancelled`: an operator asked for it.
+    """The record that rolls back the partition's move. `cancelled`: an operator asked for it.
 
     Raises `WireError` if this would need an unclean election.
     """

@@ -56,7 +56,7 @@ async def register(
     leader: Callable[[], LeaderInfo | None],
     network: Network,
 ) -> None:
-    """Register the controller, whichever node leads. Returns when the registration is committed and known here."""
+    """Register the controller, with whichever node leads. Returns when the registration is committed and known here."""
     while not _is_registered(identity, driver):
         known = leader()
         if driver.active:

@@ -1,4 +1,4 @@
-"""The steps of a partition's reassignment: planned, completed, taken back (KIP-455).
+"""The steps of a partition's reassignment: planned, completed, rolled back (KIP-455).
 
 While replicas move, `replicas` has the target replicas first, and then those that will leave. `adding_replicas` are all
 that were not there before the first plan. `removing_replicas` are all that leave when the last plan is complete. If an
@@ -22,7 +22,7 @@ def planned(
     partition: PartitionImage, target: Sequence[int], directory_for: Callable[[int], bytes], balancer_rate: int = 0
 ) -> PartitionImage:
     """The partition at the start of its move to the replicas in `target`. `directory_for` returns a new replica's log
-    directory, `balancer_rate` is not 0 if the balancer moves it.
+    directory. `balancer_rate` is nonzero if the balancer moves it.
     """
     before = original_replicas(partition)
     unwanted = set(partition.replicas).difference(target)

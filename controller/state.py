@@ -1,4 +1,4 @@
-"""The basis of all decisions: the image with everything replayed so far, what brokers report, and the configuration.
+"""The input to all decisions: the image with everything replayed so far, the brokers' reports, and the configuration.
 
 Handlers read it and change nothing; `Controller` replaces `image` when records are replayed.
 """
@@ -83,7 +83,9 @@ class ControllerState:
         return broker
 
     def check_upgraded(self, what: str) -> None:
-        """Raises UNSUPPORTED_VERSION if nodes of the previous release may still be there, which cannot read `what`."""
+        """Raises UNSUPPORTED_VERSION if the cluster may still have nodes of the previous release, which cannot read
+        `what`.
+        """
         if not self.image.features.is_upgraded:
             text = f"The current metadata.version does not support {what}: run barnabas features upgrade"
             raise WireError(ErrorCode.UNSUPPORTED_VERSION, text)
@@ -96,7 +98,7 @@ class ControllerState:
     def has_replica(self, broker: BrokerRegistration, partition: PartitionImage) -> bool:
         """Whether the broker's replica is in a working log directory.
 
-        The first release did not learn where a replica went after its disk was replaced. Its metadata still name the
+        The first release did not learn where a replica went after its disk was replaced. Its metadata still names the
         old directory, although the replica is in sync again. Such a replica is in the ISR, and not only because an ISR
         keeps its last member. A replica whose directory has really failed is marked with `DIRECTORY_LOST`
         (`directories.py`).
@@ -126,7 +128,7 @@ class ControllerState:
         return found
 
     def settings_with(self, topic: Topic, configs: ConfigsImage) -> TopicSettings:
-        """The same, as if this were the configuration."""
+        """Like `settings`, but with this configuration."""
         own = configs.of_topic(topic.name)
         brokers = self.broker_configs(configs)
         return TopicSettings(

@@ -259,7 +259,7 @@ def described_configs(state: ControllerState, name: str) -> Iterator[CreateTopic
 def handle_delete_topics(
     state: ControllerState, request: DeleteTopicsRequest, context: RequestContext
 ) -> Result[MetadataRecord, DeleteTopicsResponse]:
-    """Since v3 there is an error of its own if deletion is disabled. Since v6 topics can be named by id."""
+    """Since v3 there is a specific error if deletion is disabled. Since v6 topics can be named by id."""
     if not state.config.delete_topic_enable:
         code = ErrorCode.INVALID_REQUEST if context.version < 3 else ErrorCode.TOPIC_DELETION_DISABLED
         raise WireError(code, "Topic deletion is disabled.")

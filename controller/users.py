@@ -1,4 +1,4 @@
-"""AlterUserScramCredentials: users get passwords, and lose them (KIP-554)."""
+"""AlterUserScramCredentials: sets and removes users' SCRAM credentials (KIP-554)."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ Upsertion: TypeAlias = AlterUserScramCredentialsRequest.ScramCredentialUpsertion
 def handle_alter_user_scram_credentials(
     state: ControllerState, request: AlterUserScramCredentialsRequest, _: RequestContext
 ) -> Result[MetadataRecord, AlterUserScramCredentialsResponse]:
-    """One change for each user in a request. The others are made if one is refused."""
+    """A request may have one change per user. If one change is refused, the others are still made."""
     outcomes: dict[str, MetadataRecord | WireError] = {}
     changes: list[Deletion | Upsertion] = [*request.deletions, *request.upsertions]
     for change in changes:

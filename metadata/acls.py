@@ -52,7 +52,7 @@ class AclsImage:
             yield from self._by_pattern.get((resource, AclPattern.PREFIXED, name[:length]), ())
 
     def changed_by(self, record: AccessControlEntryRecord | RemoveAccessControlEntryRecord) -> AclsImage:
-        """The same after one record."""
+        """The image after one more record."""
         if isinstance(record, AccessControlEntryRecord):
             acl = _acl(record)
             others = self._by_pattern.get(_pattern(acl), frozenset())
@@ -66,7 +66,7 @@ class AclsImage:
         return AclsImage(self.by_id.delete(record.id), by_pattern)
 
     def records(self) -> Iterator[MetadataRecord]:
-        """One record an ACL."""
+        """One record per ACL."""
         for acl_id in sorted(self.by_id):
             yield record_of(acl_id, self.by_id[acl_id])
 

@@ -4,7 +4,7 @@
 2. If an ACL that covers the resource denies the operation to this user and host, it is denied.
 3. If such an ACL allows it, it is allowed. READ, WRITE, DELETE and ALTER also allow DESCRIBE, and ALTER_CONFIGS also
    allows DESCRIBE_CONFIGS. A denial implies nothing.
-4. Otherwise it is denied. Only if no ACL covers the resource, `allow.everyone.if.no.acl.found` can allow it.
+4. Otherwise it is denied. `allow.everyone.if.no.acl.found` can allow it, but only if no ACL covers the resource.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ _IMPLIED_BY: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """`acl` decided, or, if there is none, the rule that `reason` names."""
+    """`acl` is the ACL that decided. If there is none, `reason` names the rule that decided."""
 
     allowed: bool
     reason: str
@@ -96,7 +96,7 @@ class Authorizer:
 
 
 def is_from(pattern: str, host: str) -> bool:
-    """Whether the host of an ACL stands for this address: `*`, the address itself, or a range that contains it."""
+    """Whether the host of an ACL matches this address: `*`, the address itself, or a range that contains it."""
     if pattern in (ANYTHING, host):
         return True
     network, address = _network(pattern), _network(host)

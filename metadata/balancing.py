@@ -7,16 +7,16 @@
 
 The aims, the most important first:
 
-1. No replica is on a broker that leaves.
+1. No replica is on a broker that is leaving.
 2. The replicas of a partition are in as many racks as possible.
 3. Each broker has its fair share of bytes, traffic and replicas. `fair_shares.py` says what is fair.
-4. Each broker leads as many partitions as the others, and partitions with as much traffic.
+4. Each broker leads as many partitions as the others, with the same total traffic.
 
 Aims 3 and 4 leave each broker some tolerance. For the first three, replicas are copied (`replica_balance.py`), and only
 as many as are needed. The fourth never copies anything (`leader_balance.py`).
 
-The plan depends only on the arguments. Where nothing can be improved, it is empty. So is a second plan after the first
-was carried out, because each step brings the cluster nearer to the aims, and the planner stops where no step does.
+The plan depends only on the arguments. It is empty if nothing can be improved. A second plan is empty too once the
+first was carried out, because the planner stops only when no step brings the cluster closer to the aims.
 """
 
 from __future__ import annotations
@@ -38,9 +38,9 @@ K = TypeVar("K", bound=tuple[Any, int])
 
 @dataclass(frozen=True, slots=True)
 class BrokerLoad:
-    """A broker. One that neither takes nor leaves, perhaps because it is down, keeps what it has.
+    """A broker. If it neither takes replicas nor leaves, perhaps because it is down, it keeps its replicas.
 
-    A broker that is not listed counts as one that leaves.
+    A broker that is not listed counts as leaving.
     """
 
     id: int
@@ -55,7 +55,7 @@ class BrokerLoad:
 
 @dataclass(frozen=True, slots=True)
 class PartitionLoad(Generic[K]):
-    """A partition: its replicas, preferred leader first, its bytes, and the bytes written to it in a second."""
+    """A partition: its replicas, preferred leader first, its bytes, and the bytes written to it per second."""
 
     key: K
     replicas: tuple[int, ...]
@@ -83,9 +83,9 @@ def balance(
 ) -> list[Move[K]]:
     """The moves that even out the cluster, those for the most important aims first.
 
-    `fixed` partitions count, but do not move; for example because they are moving already. `limit`: stop after this
-    many partitions that copy data; carried out again and again, such plans come to the same aims. An exchange of two
-    replicas is one step, and may go beyond the limit by one partition. Changes of leaders alone do not count.
+    `fixed` partitions count towards the load but do not move, for example because they are already moving. `limit`
+    stops the plan after this many partitions that copy data. Repeated limited plans reach the same aims. An exchange of
+    two replicas is one step, and may exceed the limit by one partition. Pure leader changes do not count.
 
     The number of replicas never changes. If there are too few brokers to empty one, its replicas stay: `stranded` says
     which.
@@ -108,7 +108,7 @@ def balance(
 
 
 def stranded(brokers: Iterable[BrokerLoad], partitions: Iterable[PartitionLoad[K]]) -> dict[K, str]:
-    """The partitions that have replicas on brokers that leave, and cannot move all of them away; and why."""
+    """The partitions that cannot move all their replicas off the leaving brokers, each with the reason."""
     listed = list(brokers)
     takers = {broker.id for broker in listed if broker.takes and not broker.leaves}
     staying = {broker.id for broker in listed if not broker.leaves}

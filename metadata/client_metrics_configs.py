@@ -1,6 +1,6 @@
 """The settings of client metrics (CLIENT_METRICS resources, KIP-714): what clients send to their broker, and how often.
 
-`metrics` has prefixes of names, or `*` for everything. `match` names the clients that are asked; without it, all are
+`metrics` lists name prefixes, or `*` for everything. `match` selects the clients that are asked, by default all
 (`server/client_subscriptions.py`).
 """
 

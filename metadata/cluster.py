@@ -38,7 +38,7 @@ class BrokerRegistration:
     """A broker as the controller knows it; `endpoints` by listener name, `features` by feature name.
 
     `epoch` is the offset at which the registration was decided, so a later registration always has a greater one. A
-    fenced broker leads nothing and is in no ISR but as its last member. `directories` are the ids of the log
+    fenced broker leads nothing and is in an ISR only as its last member. `directories` are the ids of the log
     directories that work.
     """
 
@@ -116,7 +116,7 @@ class BrokerRegistration:
     def has_directory(self, directory_id: bytes | None) -> bool:
         """Whether a replica in this directory can be served, as far as is known.
 
-        This is so if the directory was not reported yet, or if the broker never reported its directories.
+        This is assumed if the directory was not reported yet, or if the broker never reported its directories.
         """
         if not is_known(directory_id) or not self.directories:
             return directory_id != DIRECTORY_LOST

@@ -1,7 +1,7 @@
-"""Dynamic configuration in the cluster's image: the settings that requests have made, for each resource, as text.
+"""Dynamic configuration in the cluster's image: the values set by requests, for each resource, as text.
 
 `by_resource` has only values that nodes can use. If the metadata log has an unusable value, the last good one stays
-there, and the other is in `unusable`.
+there, and the unusable one goes into `unusable`.
 """
 
 from __future__ import annotations
@@ -103,7 +103,7 @@ class ConfigsDelta:
             self.changed.setdefault(resource, {})[name] = careful
 
     def replay_remove_topic(self, name: str) -> None:
-        """A topic was deleted: all its keys go."""
+        """A topic was deleted: remove all its keys."""
         resource = (int(ResourceType.TOPIC), name)
         for changes, before in ((self.changed, self.image.by_resource), (self.unusable, self.image.unusable)):
             gone = set(before.get(resource, _NOTHING)) | set(changes.get(resource, ()))

@@ -93,7 +93,7 @@ class MetadataDelta:
         )
 
     def replay(self, record: MetadataRecord) -> None:
-        """Adds what one record changes."""
+        """Adds the changes of one record."""
         match record:
             case PartitionChangeRecord():
                 self.topics.replay_partition_change(record)

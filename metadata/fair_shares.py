@@ -1,8 +1,8 @@
 """Computes each broker's fair share of a cluster's data.
 
-Without racks, all brokers have the same share; if they have disks of different sizes, a broker with twice the disk has
-twice the share. Racks set limits. With two brokers in rack a, one in rack b, and two replicas of each partition, the
-one in rack b has a replica of everything. It then has twice as much as the others, and nothing can be evened out.
+Without racks, each broker's share is proportional to the size of its disks. Racks set limits. With two brokers in rack
+a, one in rack b, and two replicas of each partition, the one in rack b has a replica of everything. It then has twice
+as much as the others, and nothing can be evened out.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ _DECIMALS: Final = 6
 
 @dataclass(frozen=True, slots=True)
 class Tolerance:
-    """How far a broker may be from its fair share, as a part of that share: 0.1 allows 90 % to 110 %.
+    """How far a broker may be from its fair share, as a fraction of that share: 0.1 allows 90 % to 110 %.
 
-    Smaller differences than `ignored_bytes` and `ignored_rate` (bytes a second) are no reason to move anything.
+    Differences below `ignored_bytes` and `ignored_rate` (bytes per second) cause no moves.
     """
 
     leaders: float = 0.1
@@ -42,7 +42,7 @@ class Band(NamedTuple):
 
 
 def count_band(fair: float, tolerance: float, unit: float) -> Band:
-    """Of things that are counted. The whole numbers next to the fair share are always good."""
+    """The band for a count. The whole numbers next to the fair share are always inside it."""
     return Band(
         fair,
         min(floor(fair), ceil(fair * (1 - tolerance))),
@@ -52,15 +52,15 @@ def count_band(fair: float, tolerance: float, unit: float) -> Band:
 
 
 def amount_band(fair: float, tolerance: float, unit: float, ignored: float) -> Band:
-    """Of bytes. Differences up to `ignored` are always good."""
+    """The band for bytes. Differences up to `ignored` are always inside it."""
     return Band(fair, fair * (1 - tolerance) - ignored, fair * (1 + tolerance) + ignored, unit or 1.0)
 
 
 def fair_shares(amounts: Mapping[int, float], racks: Sequence[Mapping[int, float]]) -> dict[int, float]:
     """The share of each broker, if the partitions are in as many racks as possible.
 
-    `amounts`: what the partitions with one replica have together, those with two, and so on. `racks`: the brokers of
-    each rack, and how much each should have in proportion to others.
+    `amounts`: the total amount of all partitions, by replication factor. `racks`: the brokers of each rack, with their
+    relative weights.
     """
     brokers = sum(map(len, racks))
     placed = {min(factor, brokers): 0.0 for factor in amounts}

@@ -23,9 +23,9 @@ TRANSACTION_VERSION = "transaction.version"
 """0, 1: the first protocol; 2: a new epoch with every transaction (KIP-890)."""
 
 FIRST_METADATA_VERSION = 30
-"""The level of Apache Kafka 4.3, at which clusters were formatted before."""
+"""The level of Apache Kafka 4.3. Earlier releases format clusters at this level."""
 LATEST_METADATA_VERSION = 33
-"""The level of Apache Kafka 4.4. From this one on there are passwords of users, and ACLs."""
+"""The level of Apache Kafka 4.4. It adds user passwords and ACLs."""
 
 SUPPORTED: Mapping[str, FeatureRange] = {
     feature.name: feature
@@ -65,14 +65,14 @@ class FeaturesImage:
 
     @property
     def finalized(self) -> dict[str, int]:
-        """Every finalised level, as clients are told; that of kraft.version is 1 from the first record on."""
+        """Every finalised level, as reported to clients. kraft.version is 1 from the first record on."""
         return {**self.levels, KRAFT_VERSION: 1}
 
     @property
     def is_upgraded(self) -> bool:
         """Whether all nodes can read the records that are new in this release (docs/formats.md).
 
-        Until an operator says so, nodes of the previous release may join or come back.
+        Until an operator finalises the upgrade, nodes of the previous release may join or come back.
         """
         return self.level(METADATA_VERSION) >= LATEST_METADATA_VERSION
 
@@ -82,7 +82,7 @@ class FeaturesImage:
         return self.level(ELIGIBLE_LEADER_REPLICAS_VERSION) >= 1
 
     def records(self) -> Iterator[MetadataRecord]:
-        """The levels as records; that of `metadata.version` comes first, as it says whether the rest can be read."""
+        """The levels as records. `metadata.version` comes first, because it says whether the rest can be read."""
         for name in sorted(self.levels, key=lambda name: (name != METADATA_VERSION, name)):
             yield FeatureLevelRecord(name=name, feature_level=self.levels[name])
 

@@ -1,6 +1,6 @@
 """The configuration of groups (GROUP resources): names, types, legal values, and which settings of brokers they follow.
 
-The facts are in `schema/group_configs.json`. If a group does not set a value, the broker's setting named as its
+The definitions are in `schema/group_configs.json`. If a group does not set a value, the broker's setting named as its
 `synonym` applies. Other settings of brokers limit the values. Settings of share and streams groups can be stored, as in
 Kafka, but have no effect here yet.
 """

@@ -1,7 +1,7 @@
 """The immutable image of a cluster: everything that the committed metadata records say, up to one offset.
 
-An image is made from the one before by a `MetadataDelta` and never changes; whoever needs a consistent view keeps a
-reference. The parts are persistent maps, so a new image shares with the old one all that did not change.
+An image is built from the previous one by a `MetadataDelta`, and never changes. Keep a reference to get a consistent
+view. The parts are persistent maps, so a new image shares all unchanged data with the old one.
 """
 
 from __future__ import annotations
@@ -24,14 +24,14 @@ from barnabas.protocol.dataclass import dataclass
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProducerIdsImage:
-    """The next block of producer ids starts at `next_producer_id`; the other fields tell who got the last one."""
+    """The next block of producer ids starts at `next_producer_id`. The other fields say who got the last block."""
 
     next_producer_id: int = 0
     broker_id: int = -1
     broker_epoch: int = -1
 
     def records(self) -> Iterator[MetadataRecord]:
-        """One record, or none where no block was given out yet."""
+        """One record, or none if no block was given out yet."""
         if self.next_producer_id:
             yield ProducerIdsRecord(
                 broker_id=self.broker_id, broker_epoch=self.broker_epoch, next_producer_id=self.next_producer_id
@@ -42,7 +42,7 @@ class ProducerIdsImage:
 class MetadataImage:
     """The cluster after the record at `offset` (-1: before any), which was written in the Raft epoch `epoch`.
 
-    Two images are equal when they say the same of the cluster, at whatever offset.
+    Two images are equal if they describe the same cluster state, whatever their offsets.
     """
 
     offset: int = field(default=-1, compare=False)
@@ -56,7 +56,7 @@ class MetadataImage:
     users: UsersImage = field(default=UsersImage())
     acls: AclsImage = field(default=AclsImage())
     log_epochs: LogEpochs = field(default=LogEpochs(), compare=False)
-    """Up to the snapshot from which this node has read the metadata."""
+    """The epochs up to the snapshot from which this node loaded the metadata."""
     quotas: QuotasImage = field(default=QuotasImage())
 
     def records(self) -> Iterator[MetadataRecord]:

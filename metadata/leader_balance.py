@@ -1,8 +1,9 @@
-"""Gives leaderships to other replicas until brokers lead equally many partitions, with equal traffic. Part of
-`balancing`; copies nothing.
+"""Moves leaderships between replicas until brokers lead equally many partitions, with equal traffic.
 
-Broker 1 may lead too much and broker 3 too little, although no partition has replicas on both. Then 1 gives a
-leadership to 2, and 2 gives another one to 3. So leaderships wander along the shortest way between two brokers. When
+This is part of `balancing`, and copies no data.
+
+Broker 1 may lead too many partitions and broker 3 too few, although no partition has replicas on both. Then 1 gives a
+leadership to 2, and 2 gives another one to 3. So leaderships move along the shortest path between two brokers. When
 their numbers are even, exchanges of two leaderships even out the traffic.
 """
 
@@ -18,7 +19,7 @@ from barnabas.metadata.fair_shares import Tolerance, amount_band, count_band
 from barnabas.metadata.placement_draft import PlacementDraft
 
 _WORTH: Final = 0.1
-"""The smallest part of the difference between two brokers that an exchange must close."""
+"""The smallest fraction of the difference between two brokers that an exchange must close."""
 
 
 class LeaderBalance:
@@ -31,7 +32,7 @@ class LeaderBalance:
         self._shared: Final[Mapping[int, Mapping[int, dict[int, None]]]] = {
             leader: {other: {} for other in draft.takers if other != leader} for leader in draft.takers
         }
-        """For each leader and each other broker: the partitions that the one leads and the other could."""
+        """For each leader and each other broker: the partitions that the first leads and the second could lead."""
         for number in draft.movable():
             self._leave_broker(number)
         for number, (leader, *_) in enumerate(draft.replicas):
@@ -48,7 +49,7 @@ class LeaderBalance:
             pass
 
     def _leave_broker(self, number: int) -> None:
-        """A replica that cannot leave its broker, because there are too few others, need not lead at least."""
+        """A replica that is stuck on a leaving broker, for lack of other brokers, should at least not lead."""
         leader, *others = self._draft.replicas[number]
         if leader not in self._draft.staying:
             better = next((each for each in others if each in self._draft.takers), None)
@@ -56,7 +57,7 @@ class LeaderBalance:
                 self._draft.lead(number, better)
 
     def _count(self, number: int, sign: int) -> None:
-        """Add what the leader of a partition has by it, or subtract it."""
+        """Add a partition to its leader's count and traffic, or subtract it."""
         leader, *others = self._draft.replicas[number]
         self._counts[leader] += sign
         self._rates[leader] += sign * self._draft.rates[number]
@@ -75,7 +76,7 @@ class LeaderBalance:
         self._count(number, 1)
 
     def _even_out_numbers(self) -> bool:
-        """Let one leadership wander from a broker with more to one with less."""
+        """Pass one leadership along, from a broker with more to a broker with fewer."""
         for start in sorted(self._counts, key=lambda broker: (-self._counts[broker], broker)):
             way = self._way_from(start)
             for giver, taker in pairwise(way):
@@ -85,7 +86,7 @@ class LeaderBalance:
         return False
 
     def _way_from(self, start: int) -> list[int]:
-        """The shortest way to a broker that leads at least two less, if one of the two is out of its band."""
+        """The shortest path to a broker that leads at least two fewer, if either broker is outside its band."""
         counts, band = self._counts, self._number_band
         by_count = sorted(counts, key=lambda broker: (counts[broker], broker))
         came_from = {start: start}
@@ -119,7 +120,7 @@ class LeaderBalance:
         return False
 
     def _exchange_of(self, busy: int, idle: int) -> tuple[int, int] | None:
-        """The two partitions that bring both brokers nearest to each other."""
+        """The two partitions whose exchange brings the two brokers closest together."""
         rates = self._draft.rates
         gap = self._rates[busy] - self._rates[idle]
         returned = sorted((rates[number], number) for number in self._shared[idle][busy])

@@ -1,7 +1,7 @@
-"""The epochs in which the metadata log was written, from before the snapshot with which a node's log begins.
+"""The epochs of the metadata log from before the snapshot at which a node's log begins.
 
-The log itself tells the epochs of what it still has. Two questions concern what came before: whether the log continues
-an older one that a broker knew, and in which epoch the cluster began.
+The log itself shows the epochs of the records that it still has. The earlier epochs answer two questions: whether the
+log continues an older one that a broker knew, and in which epoch the cluster began.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from barnabas.metadata.records import LogEpochsRecord, MetadataRecord
 from barnabas.protocol.dataclass import dataclass
 
 MOST: Final = 1000
-"""Only the first epoch and so many of the latest are kept."""
+"""Only the first epoch and this many of the latest are kept."""
 
 
 @dataclass(frozen=True, slots=True)

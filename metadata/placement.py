@@ -5,12 +5,12 @@ brokers are preferred. Leaders and replicas are spread evenly over brokers. Part
 brokers. Two things are required: no broker has two replicas of a partition, and the first replica, which becomes the
 leader, is on an unfenced broker.
 
-The placement is striped. The brokers that may lead stand in one circle, neighbours in different racks, and each
-partition takes the next. For its other replicas the racks stand in a circle that starts one rack later for each
-partition, and they give one broker each, round and round, the leader's own rack last. Within a rack the brokers stand
-in a circle too, the fenced ones behind the others. After as many partitions as there are brokers that may lead, the
-stripes would repeat, so all circles but the leaders' are shuffled. All circles start at random places: topics of one
-partition are spread as well.
+The placement is striped. The brokers that may lead form a ring, with neighbours in different racks, and each partition
+takes the next one as its leader. For the other replicas the racks form a ring that starts one rack later for each
+partition. The racks supply one broker each, round-robin, with the leader's own rack last. The brokers of a rack form a
+ring too, with the fenced ones last. The stripes would repeat after as many partitions as there are brokers that may
+lead, so all rings except the leaders' are shuffled then. All rings start at random positions, which also spreads topics
+with a single partition.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class Randomness(Protocol):
         ...
 
     def shuffle(self, items: MutableSequence[Any], /) -> None:
-        """Brings the items into a random order."""
+        """Puts the items in a random order."""
         ...
 
 
@@ -48,7 +48,7 @@ class UsableBroker:
 
 
 class _Circle(Generic[_T]):
-    """Things in a circle that starts one thing later each turn."""
+    """A ring of items that starts one item later on each turn."""
 
     def __init__(self, items: Iterable[_T], random: Randomness) -> None:
         self._items: deque[_T] = deque(items)
@@ -59,13 +59,13 @@ class _Circle(Generic[_T]):
         return len(self._items)
 
     def turn(self) -> tuple[_T, ...]:
-        """Everything once, and the next turn starts one later."""
+        """Every item once. The next turn starts one item later."""
         turned = tuple(self._items)
         self._items.rotate(-1)
         return turned
 
     def behind(self, item: _T) -> tuple[_T, ...]:
-        """Everything but the item once, from its place on; the circle stays as it is."""
+        """All other items, starting after this one. The ring does not turn."""
         place = self._items.index(item)
         items = tuple(self._items)
         return items[place + 1 :] + items[:place]
@@ -85,12 +85,12 @@ class _Rack:
         self._fenced = _Circle((broker.id for broker in in_order if broker.fenced), random)
 
     def turn(self) -> Iterator[int]:
-        """This partition's brokers of the rack, the best first; a circle that nobody comes to is not turned."""
+        """The rack's brokers for this partition, the best first. A ring turns only if the iteration reaches it."""
         yield from self._unfenced.turn()
         yield from self._fenced.turn()
 
     def behind(self, leader: int) -> Iterator[int]:
-        """The brokers of the leader's own rack: when each has led once, each has followed equally often."""
+        """The other brokers of the leader's rack. When each has led once, each has followed equally often."""
         yield from self._unfenced.behind(leader)
         yield from self._fenced.turn()
 
@@ -101,7 +101,7 @@ class _Rack:
 
 
 class _Stripes:
-    """The circles, and the partitions placed so far."""
+    """The rings, and the partitions placed so far."""
 
     def __init__(self, brokers: list[UsableBroker], random: Randomness) -> None:
         names = sorted({broker.rack for broker in brokers}, key=lambda rack: (rack is not None, rack or ""))
@@ -142,9 +142,9 @@ class _Stripes:
 def place_replicas(
     brokers: Iterable[UsableBroker], partitions: int, replication_factor: int, random: Randomness
 ) -> list[tuple[int, ...]]:
-    """The replicas of each of so many new partitions, the preferred leader first.
+    """The replicas of each of this many new partitions, the preferred leader first.
 
-    Raises `WireError` INVALID_REPLICATION_FACTOR where the brokers do not suffice.
+    Raises `WireError` INVALID_REPLICATION_FACTOR if there are too few brokers.
     """
     usable = list(brokers)
     _check(usable, replication_factor)

@@ -10,7 +10,7 @@ from typing import Final
 
 
 class PlacementDraft:
-    """See the module. `takers` are the brokers that may get replicas, each with the size of its disks (1: as usual)."""
+    """See the module. `takers` are the brokers that may get replicas, each with its relative disk size."""
 
     __slots__ = (
         "_copied",
@@ -59,7 +59,7 @@ class PlacementDraft:
         return (number for number in range(len(self.replicas)) if number not in self.fixed)
 
     def has_room_for(self, number: int | None = None) -> bool:
-        """Whether the plan may copy another partition; or this one, which it may copy already."""
+        """Whether the limit allows copying another partition, or the plan already copies this one."""
         return self._limit is None or len(self._copied) < self._limit or number in self._copied
 
     def replace(self, number: int, old: int, new: int) -> None:

@@ -1,8 +1,8 @@
-"""The limits of clients in the cluster's image.
+"""The client quotas in the cluster's image.
 
-An entity says for which clients a limit is: `(("client-id", "app"), ("user", "alice"))` is Alice with the client id
-`app`. The types are sorted. A name of None is the default: the limit of all users, client ids or addresses that have
-none of their own.
+An entity identifies the clients that a limit applies to: `(("client-id", "app"), ("user",
+"alice"))` is Alice with the client id `app`. The types are sorted. A name of None is the default: the limit of all
+users, client ids or addresses that have none of their own.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class QuotasImage:
         return self.limits.get(entity, Map())
 
     def changed_by(self, record: ClientQuotaRecord) -> QuotasImage:
-        """The same after one record."""
+        """The image after one more record."""
         limits = self.of(record.entity)
         if record.value is not None:
             limits = limits.set(record.key, record.value)
@@ -56,7 +56,7 @@ class QuotasImage:
         return QuotasImage(self.limits.delete(record.entity)) if record.entity in self.limits else self
 
     def records(self) -> Iterator[MetadataRecord]:
-        """One record a limit."""
+        """One record per limit."""
         for entity in sorted(self.limits, key=lambda entity: [(kind, name or "") for kind, name in entity]):
             for key, value in sorted(self.limits[entity].items()):
                 yield ClientQuotaRecord(entity=entity, key=key, value=value)

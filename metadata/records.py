@@ -3,11 +3,11 @@
 A record's value is msgpack: `[type, version, {field number: value}]`. The rules that let two minor versions share a
 log:
 
-- A field's number is its place in its class, counted from 1. New fields go to the end and have a default; none is
+- A field's number is its place in its class, counted from 1. New fields go to the end and have a default; no field is
   moved, removed or given another meaning.
-- A field that holds its default is not written. A number that the reader does not know is skipped, so the records of
-  a newer minor version are readable, as far as they are understood. `version` tells which revision of the class wrote
-  the record.
+- A field that holds its default is not written. A number that the reader does not know is skipped, so the records of a
+  newer minor version are readable, as far as they are understood. `version` says which revision of the class wrote the
+  record.
 - An unknown type is an error, because skipping a whole record could make two images differ. The feature level
   `metadata.version` keeps a writer from using a type before all nodes know it.
 
@@ -29,15 +29,15 @@ NO_LEADER = -1
 NO_LEADER_CHANGE = -2
 
 DIRECTORY_MIGRATING = bytes(16)
-"""The replica's broker has not said yet in which of its log directories the replica lies."""
+"""The replica's broker has not yet reported which of its log directories holds the replica."""
 DIRECTORY_UNASSIGNED = bytes(15) + b"\x01"
-"""The replica may not be in any log directory yet. Counts as `DIRECTORY_MIGRATING` does: the broker will say."""
+"""The replica may not be in any log directory yet. Treated like `DIRECTORY_MIGRATING`: the broker will report it."""
 DIRECTORY_LOST = bytes(15) + b"\x02"
 """The replica's log directory has failed or is gone. The replica may not lead until its broker names another one."""
 
 
 class MetadataRecordError(ValueError):
-    """A record's bytes cannot be read: they are cut or malformed, or of a type that this release does not know."""
+    """A record cannot be read: it is truncated or malformed, or of a type that this release does not know."""
 
 
 class LeaderRecoveryState(IntEnum):
@@ -96,7 +96,7 @@ class FeatureRange:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RegisterBrokerRecord:
-    """A broker came (back) to the cluster; it replaces any earlier registration of the same id."""
+    """A broker joined or rejoined the cluster. The record replaces any earlier registration of the same id."""
 
     TYPE: ClassVar[int] = 0
     NESTED: ClassVar[dict[str, type]] = {"endpoints": Endpoint, "features": FeatureRange}
@@ -137,11 +137,11 @@ class TopicRecord:
 class PartitionRecord:
     """The whole state of a partition.
 
-    `directories` holds one directory id for each of `replicas`, in the same order. Kafka does not keep the last four:
-    `emptied` are the replicas that began anew on another disk and have not been in sync since; `removed` are the
-    brokers whose replica a reassignment took away, so that they delete its log also if they were down then.
-    `balancer_rate` is not 0 during a reassignment that the balancer began: each broker may copy so many bytes a second
-    for it. `cancelled` tells that an operator cancelled the last reassignment.
+    `directories` holds one directory id for each of `replicas`, in the same order. Kafka does not have the last four
+    fields. `emptied` are the replicas that restarted from scratch on another disk and have not been in sync since.
+    `removed` are the brokers that lost their replica in a reassignment, so that they delete its log even if they were
+    down at the time. `balancer_rate` is nonzero during a reassignment that the balancer began: each broker may copy
+    this many bytes per second for it. `cancelled` means that an operator cancelled the last reassignment.
     """
 
     TYPE: ClassVar[int] = 3
@@ -179,10 +179,10 @@ class ConfigRecord:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PartitionChangeRecord:
-    """The changes of a partition. None, or `NO_LEADER_CHANGE`, or -1 in `leader_recovery_state`, means: as it was.
+    """The changes of a partition. None, or `NO_LEADER_CHANGE`, or -1 in `leader_recovery_state`, means no change.
 
-    Every change raises the partition epoch by one. A leader named here, also the present one, raises the leader epoch
-    by one.
+    Every change raises the partition epoch by one. Naming a leader, even the current one, raises the leader epoch by
+    one.
     """
 
     TYPE: ClassVar[int] = 5
@@ -239,7 +239,7 @@ class RemoveUserScramCredentialRecord:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DelegationTokenRecord:
-    """There is a delegation token, or its end has changed. Principals are written like `User:alice`."""
+    """A delegation token was created, or its expiry time changed. Principals are written like `User:alice`."""
 
     TYPE: ClassVar[int] = 10
 
@@ -254,7 +254,7 @@ class DelegationTokenRecord:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RemoveDelegationTokenRecord:
-    """A delegation token has ended."""
+    """A delegation token has expired."""
 
     TYPE: ClassVar[int] = 26
 
@@ -263,7 +263,7 @@ class RemoveDelegationTokenRecord:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FeatureLevelRecord:
-    """A feature's finalised level; 0 takes the feature away."""
+    """A feature's finalised level; 0 disables the feature."""
 
     TYPE: ClassVar[int] = 12
 
@@ -297,9 +297,7 @@ class ProducerIdsRecord:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BrokerRegistrationChangeRecord:
-    """A broker was fenced or unfenced, began its controlled shutdown, or has other log directories (None: as they
-    were).
-    """
+    """A broker was fenced or unfenced, began its controlled shutdown, or changed log directories (None: no change)."""
 
     TYPE: ClassVar[int] = 17
 
@@ -338,7 +336,7 @@ class RemoveAccessControlEntryRecord:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NoOpRecord:
-    """Changes nothing in the cluster. It may tell of a forwarded request that the records with it carry out."""
+    """Changes nothing in the cluster. It may identify a forwarded request that the accompanying records carry out."""
 
     TYPE: ClassVar[int] = 20
 
@@ -404,7 +402,7 @@ _VERSION = 0
 
 
 class _Layout:
-    """How one class's fields stand in a record: attribute, default and nested class, by field number."""
+    """The layout of one class's fields in a record: attribute, default and nested class, by field number."""
 
     __slots__ = ("cls", "defaults", "names", "nested", "required")
 
@@ -474,7 +472,7 @@ def encode_record(record: MetadataRecord) -> bytes:
 def decode_record(value: bytes | bytearray | memoryview) -> MetadataRecord:
     """The record that these bytes hold.
 
-    Raises `MetadataRecordError`, and nothing else, for any bytes that hold none.
+    Raises `MetadataRecordError`, and nothing else, for any bytes that are not a valid record.
     """
     try:
         read = msgpack.unpackb(value, use_list=False, strict_map_key=False)

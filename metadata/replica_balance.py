@@ -1,12 +1,12 @@
 """Moves replicas until each broker has about its fair share of bytes, traffic and replicas. Part of `balancing`.
 
-A broker's distance is the sum of the squares of what it has too much or too little, beyond the tolerance and as a part
-of what brokers have on average. A step moves one replica to another broker, or exchanges two. It is taken only if it
-shortens the distance of the two brokers, and the more bytes it copies, the more it must do so. So the distances shrink
-with every step, and where no step is good enough, none is for a second plan either.
+A broker's distance is the sum of the squares of its excesses and shortfalls. Each counts only beyond the tolerance, and
+as a fraction of the average over all brokers. A step moves one replica to another broker, or exchanges two. It is taken
+only if it reduces the distance of the two brokers, and the more bytes it copies, the larger the reduction must be. So
+the distances shrink with every step, and once no step is good enough, a second plan finds no step either.
 
-The search looks at the worst brokers first, and of their replicas only at those whose bytes, traffic or count come
-nearest to what the broker has too much. That keeps it quick with tens of thousands of replicas.
+The search starts with the worst brokers. It considers only the replicas whose bytes, traffic or count are closest to
+the broker's excess. That keeps it quick with tens of thousands of replicas.
 """
 
 from __future__ import annotations
@@ -25,16 +25,16 @@ _AIMS: Final = (_BYTES, _TRAFFIC, _REPLICAS)
 _IN_ITS_RACK: Final = ((_BYTES, False), (_TRAFFIC, False))
 _ANYWHERE: Final = (*_IN_ITS_RACK, (_BYTES, True), (_TRAFFIC, True))
 _LOOKS: Final = 200
-"""How many replicas of a broker are looked at for one step."""
+"""How many replicas of a broker are considered for one step."""
 _TRIES: Final = 10
-"""How many of those that can move are compared."""
+"""How many of the movable replicas are compared."""
 _EXCHANGE_TRIES: Final = 4
 _PRICE: Final = 0.05
 """The cost of copying, to be compared with the distance that it shortens."""
 _NOTHING: Final = 1e-12
 
 _Step: TypeAlias = tuple[int, int, int, int | None]
-"""From this broker, to that one, this partition; and the one that comes back for it."""
+"""The source broker, the target broker, the partition, and the partition that moves back in exchange."""
 
 
 class ReplicaBalance:
@@ -46,7 +46,7 @@ class ReplicaBalance:
         self._bands: Final = _bands(draft, self._items, tolerance)
         self._loads: Final = {broker: [0, 0, 0] for broker in draft.takers}
         self._ordered: Final[dict[tuple[int, bool, int], list[tuple[int, int]]]] = {}
-        """Partitions of a broker, all (False) or only those that may change racks, by bytes or traffic: for aim 3."""
+        """A broker's partitions, sorted by bytes or traffic, for aim 3. With True, only those that may change racks."""
         self._bound: Final[set[int]] = set()
         """The partitions that may not change racks."""
         for number, replicas in enumerate(draft.replicas):
@@ -59,7 +59,7 @@ class ReplicaBalance:
     # Aims 1 and 2
 
     def empty_leaving_brokers(self) -> None:
-        """Each replica on a broker that leaves goes to another one, if any can have it. The largest come first."""
+        """Move each replica on a leaving broker to another broker, if any can take it. The largest go first."""
         draft = self._draft
         staying = draft.staying
         leaving = [number for number in draft.movable() if not staying.issuperset(draft.replicas[number])]
@@ -87,7 +87,7 @@ class ReplicaBalance:
                 self._place(number, max(doubled, key=lambda each: (self._crowding(each, number), each)), set(times))
 
     def _place(self, number: int, old: int, racks: set[str | None]) -> None:
-        """Move a replica to the broker that has least, if possible in none of these racks."""
+        """Move a replica to the least loaded broker, if possible in none of these racks."""
         replicas = self._draft.replicas[number]
         free = [broker for broker in self._loads if broker not in replicas]
         if free:
@@ -172,8 +172,8 @@ class ReplicaBalance:
         return max(too_much, self._bands[target][aim].least - self._loads[target][aim])
 
     def _candidates(self, source: int, target: int, aim: int, wanted: float) -> Iterator[int]:
-        """Partitions that can move, those first that have about as much as is wanted. To move a mere replica, the
-        smallest is best.
+        """Movable partitions, those closest to the wanted amount first. To even out replica counts, the smallest is
+        best.
         """
         is_across = self._draft.racks[source] != self._draft.racks[target]
         ordered = self._ordered[source, is_across, _TRAFFIC if aim == _TRAFFIC else _BYTES]
@@ -201,7 +201,7 @@ class ReplicaBalance:
         return self._distances[source] + self._distances[target] - after - price
 
     def _excess(self, broker: int, aim: int) -> float:
-        """The broker's excess, or below 0 its lack, in parts of the average."""
+        """The broker's excess as a fraction of the average. Negative for a shortfall."""
         load, band = self._loads[broker][aim], self._bands[broker][aim]
         return (max(load - band.most, 0) + min(load - band.least, 0)) / band.unit
 
@@ -251,8 +251,8 @@ class ReplicaBalance:
 def _bands(
     draft: PlacementDraft, items: Sequence[tuple[int, int, int]], tolerance: Tolerance
 ) -> dict[int, tuple[Band, Band, Band]]:
-    """Each broker's fair share. No step changes this: the shares depend only on the number of replicas that are not
-    on brokers at rest.
+    """Each broker's fair share. No step changes this: the shares depend only on the number of replicas on brokers that
+    take replicas or are leaving.
     """
     amounts: dict[int, list[int]] = {}
     for item, replicas in zip(items, draft.replicas, strict=True):
@@ -282,7 +282,7 @@ def _bands(
 
 
 def _outwards(ordered: Sequence[tuple[int, int]], value: float) -> Iterator[int]:
-    """The second of each pair, beginning where the first is nearest to the value."""
+    """The second item of each pair, moving outwards from the pair whose first item is closest to the value."""
     above = bisect_left(ordered, (value,))
     below = above - 1
     while below >= 0 or above < len(ordered):

@@ -1,4 +1,4 @@
-"""The values of settings: which texts are legal, and what they stand for.
+"""The values of settings: which texts are legal, and what they mean.
 
 Every setting is parsed here, whether it belongs to a node, a topic or a group, and whether it comes from a file, a
 variable, a request or the metadata log. So if one part accepts a value, no other part can refuse it later.

@@ -1,10 +1,10 @@
 """The configuration of topics: names, types, legal values, and where the effective value comes from.
 
-The facts are `schema/topic_configs.json`. A value is looked for in this order, and the first that is found is in
-effect: set for the topic; set for the broker; set as the default of all brokers; in the node's own properties; the
-built-in default. All but the first are found under the names that brokers use (`synonyms`), with a factor where the
-unit differs (`log.retention.hours`). Topics take these values as they are, so what is illegal for topics is illegal
-for brokers (`check_broker_value`).
+The definitions are in `schema/topic_configs.json`. The effective value is the first one found among: the topic's
+setting, this broker's setting, the default for all brokers, the node's own properties, and the built-in default. All
+but the first use the brokers' names for the setting (`synonyms`), with a factor where the unit differs
+(`log.retention.hours`). Topics take these values as they are, so a value that is illegal for topics is illegal for
+brokers too (`check_broker_value`).
 
 Error texts are those of Kafka, because clients show them.
 """
@@ -45,8 +45,9 @@ class ConfigSource(IntEnum):
 class TopicConfig:
     """One configuration key of topics.
 
-    `valid` is Kafka's text for what is legal. `synonyms`: the names of brokers for it, each with the factor to the
-    topic's unit. `only_if_set`: Apache Kafka does not have it, so it is not listed for topics that do not set it.
+    `valid` is Kafka's text for the legal values. `synonyms`: the brokers' names for this setting, each with the factor
+    to the topic's unit. `only_if_set`: Apache Kafka does not have it, so it is not listed for topics that do not set
+    it.
     """
 
     name: str
@@ -100,8 +101,10 @@ class EffectiveConfig:
 
 @dataclass(frozen=True, slots=True)
 class BrokerConfigs:
-    """The configuration of brokers, as text under the names of brokers: `own` was set for the broker by requests,
-    `default` for all brokers, and `static` stands in the node's own properties."""
+    """The broker configuration as text, under the brokers' names for the settings.
+
+    Requests set `own` for this broker and `default` for all brokers. `static` comes from the node's own properties.
+    """
 
     own: Mapping[str, str]
     default: Mapping[str, str]
@@ -126,7 +129,7 @@ def topic_configs() -> Mapping[str, TopicConfig]:
 
 
 def listed_configs(topic: Mapping[str, str]) -> Iterator[TopicConfig]:
-    """The keys that clients see for a topic for which `topic` was set."""
+    """The keys that clients see for a topic whose own settings are `topic`."""
     return (config for config in topic_configs().values() if not config.only_if_set or config.name in topic)
 
 
@@ -151,7 +154,7 @@ def check_broker_value(name: str, text: str) -> None:
 
 
 def effective_config(name: str, topic: Mapping[str, str], brokers: BrokerConfigs) -> EffectiveConfig:
-    """The value in effect of one known key, for a topic for which `topic` was set."""
+    """The value in effect of one known key, for a topic whose own settings are `topic`."""
     definition = topic_configs()[name]
     places = tuple(_places(definition, topic, brokers))
     _, value, source = places[0]
@@ -198,7 +201,7 @@ def validate_topic_configs(values: Mapping[str, str], brokers: BrokerConfigs) ->
 
 
 def check_compaction_lags(values: Mapping[str, str], brokers: BrokerConfigs) -> None:
-    """Raises `WireError` INVALID_CONFIG if records would be too young for compaction until it is overdue."""
+    """Raises `WireError` INVALID_CONFIG if the minimum compaction lag exceeds the maximum."""
     lowest = effective_value("min.compaction.lag.ms", values, brokers)
     highest = effective_value("max.compaction.lag.ms", values, brokers)
     if isinstance(lowest, int) and isinstance(highest, int) and lowest > highest:

@@ -13,7 +13,7 @@ _LEGAL = re.compile(r"[a-zA-Z0-9._-]*")
 
 
 def reason_invalid(name: str) -> str | None:
-    """Why a topic cannot have this name, in Kafka's words; None where it can."""
+    """Why a topic cannot have this name, in Kafka's words; None if the name is valid."""
     if not name:
         reason = "the empty string is not allowed"
     elif name in (".", ".."):

@@ -1,9 +1,9 @@
 """Topics and partitions in the cluster's image.
 
-Besides looking up by id and by name, the image answers 'what does this broker hold, what does it lead, what has no
-leader' without a scan: every partition gets a dense number when it is created, and sets of partitions are roaring
-bitmaps over these numbers. Numbers belong to this process's history of the image (a snapshot gives new ones), so they
-are compared by nobody and never leave the node.
+The image finds topics by id and by name. It also finds, without a scan, the partitions that a broker hosts or leads,
+and those without a leader. For this, every partition gets a dense number when it is created, and sets of partitions are
+roaring bitmaps over these numbers. The numbers are local to this process (a snapshot gives new ones), so they are never
+compared and never leave the node.
 
 A bitmap that an image holds is never changed; the delta copies it before its first change.
 """
@@ -37,7 +37,7 @@ PartitionKey = tuple[bytes, int]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PartitionImage:
-    """One partition's state. Tuples of broker ids keep their order; `directories` runs along `replicas`."""
+    """One partition's state. Tuples of broker ids keep their order; `directories` is parallel to `replicas`."""
 
     topic_id: bytes
     index: int
@@ -55,7 +55,7 @@ class PartitionImage:
     emptied: tuple[int, ...] = ()
     removed: tuple[int, ...] = ()
     balancer_rate: int = 0
-    """Bytes a second that each broker may copy for a reassignment that the balancer began; 0 if it began none."""
+    """Bytes per second that each broker may copy for a reassignment that the balancer began; otherwise 0."""
     cancelled: bool = False
     """Whether an operator cancelled the last reassignment."""
     number: int = field(compare=False)
@@ -107,7 +107,7 @@ class PartitionImage:
         )
 
     def merge(self, change: PartitionChangeRecord) -> PartitionImage:
-        """The partition after this change: one partition epoch later, and one leader epoch later where it names a
+        """The partition after this change. The partition epoch grows, and so does the leader epoch if it names a
         leader.
         """
         has_leader = change.leader != NO_LEADER_CHANGE
@@ -151,7 +151,7 @@ class PartitionImage:
 
     @property
     def is_reassigning(self) -> bool:
-        """Whether replicas are on their way to other brokers."""
+        """Whether replicas are moving to other brokers."""
         return bool(self.adding_replicas or self.removing_replicas)
 
     def directory(self, broker_id: int) -> bytes | None:
@@ -169,7 +169,7 @@ class PartitionImage:
         return frozenset(broker_id for broker_id, directory in placed if directory == DIRECTORY_LOST)
 
     def directories_with(self, broker_id: int, directory_id: bytes) -> tuple[bytes, ...]:
-        """`directories`, but this broker's replica is in this one."""
+        """`directories`, with this broker's replica moved to this directory."""
         held = self.directories or (DIRECTORY_MIGRATING,) * len(self.replicas)
         return tuple(
             directory_id if replica == broker_id else directory
@@ -177,7 +177,7 @@ class PartitionImage:
         )
 
     def counts_on(self, broker_id: int) -> bool:
-        """Whether this broker's replica may become the leader because of the records that it should have."""
+        """Whether this broker's replica may be elected because it is assumed to have the committed records."""
         return broker_id in self.isr or broker_id in self.elr or broker_id in self.last_known_elr
 
 
@@ -234,7 +234,7 @@ class TopicsImage:
         return None if topic is None else topic.partitions.get(index)
 
     def colliding_with(self, name: str) -> tuple[str, ...]:
-        """The other topics whose metric names would be the same, because '.' and '_' are one there."""
+        """The other topics whose metric names would be the same, because '.' and '_' are the same there."""
         same = self.squashed_names.get(squash(name), ()) if may_collide(name) else ()
         return tuple(other for other in same if other != name)
 
@@ -263,7 +263,7 @@ class TopicsImage:
         return self.partitions_of(self.eligible)
 
     def reassigning(self) -> Iterator[PartitionImage]:
-        """The partitions whose replicas are on their way to other brokers, oldest first."""
+        """The partitions whose replicas are moving to other brokers, oldest first."""
         return self.partitions_of(self.moving)
 
     def partitions_of(self, numbers: Iterable[int]) -> Iterator[PartitionImage]:
@@ -291,12 +291,12 @@ class TopicsImage:
 
 
 def may_collide(name: str) -> bool:
-    """Whether the name has a character that another name may have otherwise in the same metric."""
+    """Whether the name contains '.' or '_', so that it may collide with another name in metrics."""
     return "." in name or "_" in name
 
 
 def squash(name: str) -> str:
-    """The name as it stands in a metric."""
+    """The name as it appears in a metric."""
     return name.replace(".", "_")
 
 

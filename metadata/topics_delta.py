@@ -95,7 +95,7 @@ class TopicsDelta:
         self.created[record.topic_id] = record.name
 
     def replay_partition(self, record: PartitionRecord) -> None:
-        """A partition was created, or its whole state is given anew."""
+        """A partition was created, or its whole state is replaced."""
         self._check_topic(record.topic_id, record)
         before = self.partition(record.topic_id, record.partition_id)
         if before is None:

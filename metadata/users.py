@@ -1,5 +1,6 @@
-"""Users, their passwords for SCRAM and their delegation tokens in the cluster's image. No secret is there: only what is
-needed to check one.
+"""Users, their SCRAM credentials and their delegation tokens in the cluster's image.
+
+The image holds no secrets, only the data needed to verify them.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ def credential_of(
 
 
 def salted(mechanism: int, password: str, salt: bytes, iterations: int) -> bytes:
-    """The salted password, which takes a while on purpose."""
+    """The salted password. Computing it is slow on purpose."""
     return hashlib.pbkdf2_hmac(_HASHES[mechanism], password.encode(), salt, iterations)
 
 
@@ -64,7 +65,7 @@ def token_hmac(secret: str, token_id: str) -> bytes:
 
 @lru_cache(maxsize=1024)
 def token_credential(secret: str, token_id: str, mechanism: int) -> UserScramCredentialRecord:
-    """To check a login with a delegation token. It takes a while, so the latest ones are kept."""
+    """The credential for checking a login with a delegation token. It is slow to compute, so the latest are cached."""
     password = base64.b64encode(token_hmac(secret, token_id)).decode()
     salt = hashlib.sha256(f"{mechanism} {token_id}".encode()).digest()
     key = salted(mechanism, password, salt, LEAST_ITERATIONS)
@@ -83,7 +84,7 @@ class UsersImage:
         return {kind: found for kind in SCRAM_MECHANISMS if (found := self.credentials.get((kind, user))) is not None}
 
     def changed_by(self, record: UserRecord) -> UsersImage:
-        """The same after one record."""
+        """The image after one more record."""
         match record:
             case UserScramCredentialRecord():
                 return replace(self, credentials=self.credentials.set((record.mechanism, record.name), record))
@@ -96,7 +97,7 @@ class UsersImage:
         return self
 
     def records(self) -> Iterator[MetadataRecord]:
-        """One record a credential and a token."""
+        """One record per credential and per token."""
         for key in sorted(self.credentials):
             yield self.credentials[key]
         for token_id in sorted(self.tokens):

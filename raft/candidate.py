@@ -1,7 +1,7 @@
 """Candidate: a voter that has entered a new epoch, voted for itself in it, and asks the others for their votes.
 
-With a majority it leads. An election that ends without one (the votes split, or too few can be heard) is tried anew as
-prospective after a random pause, so that two candidates do not meet again.
+With a majority it becomes the leader. If the votes split or too few voters answer, it pauses for a random time and
+tries again as a prospective. The pause keeps two candidates from colliding again.
 """
 
 from __future__ import annotations

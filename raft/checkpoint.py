@@ -1,8 +1,8 @@
 """Checkpoints of the metadata log: `<end offset>-<epoch>.checkpoint`.
 
-A checkpoint is a run of record batches with offsets of its own: a control batch with SNAPSHOT_HEADER, KRAFT_VERSION and
-KRAFT_VOTERS, the records, and a control batch with SNAPSHOT_FOOTER, without which it is not whole. The first one, 0-0,
-stands in for the log before its beginning: `format` writes it, it names the first voters, and it is never replicated.
+A checkpoint is a sequence of record batches with its own offsets: a control batch with SNAPSHOT_HEADER, KRAFT_VERSION
+and KRAFT_VOTERS, the records, and a control batch with SNAPSHOT_FOOTER. Without the footer it is incomplete. `format`
+writes the first checkpoint, 0-0, which names the initial voters. It precedes the log and is never replicated.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ FIRST = EpochOffset(epoch=0, offset=0)
 """The id of the checkpoint that `format` writes."""
 
 _RECORDS_A_BATCH: Final = 200
-"""Few, because the event loop builds a batch without a pause."""
+"""Kept small, because building a batch blocks the event loop."""
 _NAME = re.compile(r"(\d{20})-(\d{10})\.checkpoint")
 
 
 class CorruptCheckpoint(Exception):
-    """A checkpoint is not whole, or holds what does not belong there."""
+    """A checkpoint is incomplete or has unexpected content."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,12 +53,12 @@ class Checkpoint:
 
 
 def checkpoint_name(end: EpochOffset) -> str:
-    """The file's name for a checkpoint of everything before `end.offset`, whose last record is of `end.epoch`."""
+    """The file name of a checkpoint of everything before `end.offset`, whose last record has the epoch `end.epoch`."""
     return f"{end.offset:020d}-{end.epoch:010d}.checkpoint"
 
 
 def parse_checkpoint_name(name: str) -> EpochOffset | None:
-    """The id in a file's name, None if it is not a checkpoint's."""
+    """The checkpoint id in a file name, or None if the file is not a checkpoint."""
     match = _NAME.fullmatch(name)
     return None if match is None else EpochOffset(epoch=int(match[2]), offset=int(match[1]))
 
@@ -71,7 +71,7 @@ def encode_checkpoint(voters: VoterSet, records: Iterable[bytes], timestamp_ms: 
 def checkpoint_batches(
     voters: VoterSet, records: Iterable[bytes], timestamp_ms: int, epoch: int = 0
 ) -> Iterator[bytearray]:
-    """The same, batch by batch."""
+    """Like `encode_checkpoint`, but batch by batch."""
     header = SnapshotHeaderRecord(last_contained_log_timestamp=timestamp_ms)
     first = [(ControlType.SNAPSHOT_HEADER, codec.encode(header, VERSION)), *voter_records(voters)]
     yield build_control_batches(first, timestamp_ms, leader_epoch=epoch)
@@ -86,8 +86,8 @@ def checkpoint_batches(
 def decode_checkpoint(content: Buffer, *, only_header: bool = False, with_records: bool = True) -> Checkpoint:
     """Reads a whole checkpoint. Raises CorruptCheckpoint, and UnsupportedQuorum for one of a later version.
 
-    `only_header`: the content may be cut anywhere behind the first batch, and no records are read. Without
-    `with_records` all is checked, but the records are left out.
+    With `only_header` no records are read, and the content may end anywhere after the first batch. If `with_records` is
+    False, everything is checked but the records are left out.
     """
     try:
         batches = list(islice(iter_batches(content), 1)) if only_header else _whole_batches(content)

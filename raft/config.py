@@ -14,13 +14,14 @@ _FETCH_MAX_WAIT: Final = 0.5
 class RaftConfig:
     """The time limits of the quorum, in seconds; the defaults are those of Kafka's `controller.quorum.*`.
 
-    `election_timeout` (`election.timeout.ms`): how long a voter waits for an election to end; the wait is drawn from
-    one to two times this value. `fetch_timeout` (`fetch.timeout.ms`): how long a follower does without an answer from
-    its leader. `backoff_max` (`election.backoff.max.ms`): the longest random pause after a lost election.
-    `request_timeout`: after this a request without an answer counts as failed. `retry_backoff`: the first pause
-    before a destination that failed is asked again. `quick_min` and `quick_max`: bounds of the random wait before the
-    first pre-vote when there is no doubt that the leader is gone or unknown; pre-vote disturbs nobody, so it need not
-    wait for a timeout. `auto_join` (`controller.quorum.auto.join.enable`): a controller without a vote asks for one.
+    `election_timeout` (`election.timeout.ms`): a voter waits one to two times this long for an election to end.
+    `fetch_timeout` (`fetch.timeout.ms`): how long a follower waits for an answer from its leader.
+    `backoff_max` (`election.backoff.max.ms`): the longest random pause after a lost election.
+    `request_timeout`: after this time an unanswered request counts as failed.
+    `retry_backoff`: the first pause before retrying a destination that failed.
+    `quick_min`, `quick_max`: the bounds of the random wait before the first pre-vote when the leader is certainly gone
+    or unknown. A pre-vote disrupts nothing, so it need not wait for a timeout.
+    `auto_join` (`controller.quorum.auto.join.enable`): a controller that is not a voter asks to become one.
     """
 
     election_timeout: float = 1.0
@@ -40,8 +41,10 @@ class RaftConfig:
 
     @property
     def fetch_max_wait(self) -> float:
-        """How long a leader may hold a fetch that brings no news: half a second, as in Kafka, or a quarter of a longer
-        fetch timeout than the default, so that who is patient asks less often; half of what a request may take at most.
+        """How long a leader may hold a fetch when it has nothing new to send.
+
+        This is half a second, as in Kafka, or a quarter of the fetch timeout if that is longer. It is at most half of
+        the request timeout.
         """
         return min(max(_FETCH_MAX_WAIT, self.fetch_timeout / 4), self.request_timeout / 2)
 
@@ -50,8 +53,8 @@ class RaftConfig:
 class Identity:
     """The identity of a member: `cluster_id`, its `key`, and its own controller `endpoints` (none on a broker).
 
-    `listener` names the listener that the quorum talks over. `bootstrap` lists where a member that knows no leader
-    asks for one.
+    `listener` names the listener that the quorum talks over. `bootstrap` lists the servers to ask when the leader is
+    unknown.
     """
 
     cluster_id: str

@@ -1,6 +1,6 @@
 """The quorum's own records: LEADER_CHANGE, KRAFT_VERSION and KRAFT_VOTERS in the log, and the frame of a checkpoint.
 
-They stand in control batches; a record's value is a message of `barnabas.protocol` in version 0, as Kafka 4.3 has it.
+They are stored in control batches. Each value is a `barnabas.protocol` message of version 0, as in Kafka 4.3.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ M = TypeVar("M", bound=Message)
 
 
 class UnsupportedQuorum(RemoteProtocolError):
-    """The log is of a `kraft.version` that this release does not know."""
+    """The log has a `kraft.version` that this release does not know."""
 
 
 def leader_change_batch(change: LeaderChange, base_offset: int, epoch: int, timestamp_ms: int) -> bytearray:
@@ -58,9 +58,9 @@ def voter_records(voters: VoterSet) -> list[tuple[ControlType, bytes]]:
 
 
 def voters_in(batch: RecordBatch) -> VoterSet | None:
-    """The voter set that a batch of the log brings, None for all others.
+    """The voter set in a batch of the log, or None if the batch has no voter set.
 
-    Raises UnsupportedQuorum, and RemoteProtocolError for a control batch that makes no sense.
+    Raises UnsupportedQuorum, and RemoteProtocolError for a malformed control batch.
     """
     voters = None
     if batch.is_control:
@@ -83,7 +83,7 @@ def control_records(batch: RecordBatch) -> Iterator[tuple[ControlType, Buffer]]:
 
 
 def decode_control(kind: type[M], value: Buffer) -> M:
-    """A control record's value. MalformedMessage for anything else."""
+    """Decodes a control record's value. Raises MalformedMessage if it is invalid."""
     return codec.decode(kind, VERSION, value)[0]
 
 

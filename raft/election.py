@@ -1,4 +1,4 @@
-"""Counts votes, for prospective and for candidate: each asks every other voter once."""
+"""Vote counting for the prospective and candidate roles. Both ask every other voter once."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class Election:
-    """The votes of one election among `voters`; `me` has voted for itself, which counts if it is one of them."""
+    """The votes of one election among `voters`. `me` votes for itself, and that vote counts if `me` is a voter."""
 
     __slots__ = ("granted", "refused", "silent", "voters")
 
@@ -24,7 +24,7 @@ class Election:
         self.granted = {me.id} if me in voters else set[int]()
         self.refused: set[int] = set()
         self.silent: set[int] = set()
-        """Voters that were asked and could not be heard; they may still answer later."""
+        """Voters that were asked but did not answer. They may still answer later."""
 
     def record(self, voter_id: int, granted: bool) -> None:
         (self.granted if granted else self.refused).add(voter_id)
@@ -41,15 +41,16 @@ class Election:
 
     @property
     def is_over(self) -> bool:
-        """It is lost, or everyone has answered or was found silent; waiting longer promises little."""
+        """Whether the election is lost, or every voter has answered or is silent. More waiting is unlikely to help."""
         return self.is_lost or len(self.granted | self.refused | self.silent) == len(self.voters)
 
 
 class Nominee(Role):
     """A voter that asks for votes, or for pre-votes.
 
-    If several voters have moved, nobody may know their new addresses. So after a lost election it also looks for voters
-    at the bootstrap servers that are no voter's known address: a node that gets a request for another one says so.
+    If several voters have moved, their new addresses may be unknown. After a lost election the nominee therefore also
+    looks for voters at the bootstrap servers that match no voter's known address. A node that gets a request meant for
+    another node says so.
     """
 
     pre_vote: bool

@@ -1,7 +1,7 @@
-"""A member's memory of elections across restarts: the content of the file `quorum-state`.
+"""A member's election state, which survives restarts in the file `quorum-state`.
 
-It is one line of JSON, as Kafka writes it (data version 1). It is on disk before any message that follows from it
-leaves: a voter that forgot its vote could vote twice in an epoch and so elect two leaders.
+It is one line of JSON, as Kafka writes it (data version 1). It is on disk before any message that depends on it is
+sent. A voter that forgot its vote could vote twice in an epoch and elect two leaders.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from barnabas.protocol.types import ZERO_UUID, parse_uuid, uuid_text
 from barnabas.raft.voters import ReplicaKey
 
 DATA_VERSION = 1
-"""The format of the file since the voter set is part of the log (kraft.version 1)."""
+"""The file format that goes with kraft.version 1, where the voter set is part of the log."""
 
 
 class CorruptElectionState(Exception):
@@ -46,7 +46,7 @@ class ElectionState:
 
     @classmethod
     def decode(cls, content: bytes) -> ElectionState:
-        """Reads the file's content; raises `CorruptElectionState` for anything but a whole, sensible state."""
+        """Parses the file's content. Raises `CorruptElectionState` unless the state is complete and valid."""
         try:
             fields = json.loads(content)
             version = fields["data_version"]

@@ -13,7 +13,7 @@ from barnabas.raft.voters import VoterSet
 
 @dataclass(frozen=True, slots=True)
 class Started:
-    """The node runs: the first event, once."""
+    """The node has started. This is the first event, and it occurs once."""
 
     def __str__(self) -> str:
         return "Started"
@@ -21,7 +21,7 @@ class Started:
 
 @dataclass(frozen=True, slots=True)
 class TimePassed:
-    """`next_deadline()` has come."""
+    """The time from `next_deadline()` has been reached."""
 
     def __str__(self) -> str:
         return "TimePassed"
@@ -29,7 +29,7 @@ class TimePassed:
 
 @dataclass(frozen=True, slots=True)
 class RequestReceived:
-    """A peer asks. Exactly one `Reply` with this `token` follows, at once or later."""
+    """A peer has sent a request. Exactly one `Reply` with this `token` follows, at once or later."""
 
     token: object
     request: Request
@@ -53,8 +53,8 @@ class ResponseReceived:
 class RequestFailed:
     """The `Message` with this correlation number will get no answer.
 
-    `unreachable`: nobody listens at that address or the connection broke, so that the process there is most likely
-    gone; False: it timed out, or the answer made no sense.
+    `unreachable` is True if nothing listens at that address or the connection broke, so the peer is most likely gone.
+    It is False if the request timed out or the answer was invalid.
     """
 
     correlation: int
@@ -66,7 +66,7 @@ class RequestFailed:
 
 @dataclass(frozen=True, slots=True)
 class LeaderConnectionClosed:
-    """The connection to the leader `leader_id` closed without our doing."""
+    """The connection to the leader `leader_id` closed, and this node did not close it."""
 
     leader_id: int
 
@@ -100,7 +100,7 @@ class SnapshotWritten:
 
 @dataclass(frozen=True, slots=True)
 class SnapshotInstalled:
-    """The answer to `install`: the snapshot is whole and on disk, and has these `voters`. None: it is damaged."""
+    """The answer to `install`: the snapshot is complete and on disk, and has these `voters` (None if it is damaged)."""
 
     end: EpochOffset
     voters: VoterSet | None
@@ -121,7 +121,7 @@ class Append:
 
 @dataclass(frozen=True, slots=True)
 class Resign:
-    """Give up leadership, if it is ours: the process stops, or the application cannot go on as leader."""
+    """Give up leadership, if this node has it. The process is stopping, or the application cannot go on as leader."""
 
     def __str__(self) -> str:
         return "Resign"

@@ -1,8 +1,8 @@
-"""Fetching from the leader: what follower and observer have in common.
+"""Fetching from the leader: the code that follower and observer share.
 
 If the leader's log begins after the end of this one, the leader names a snapshot. This member then fetches the snapshot
 part by part, and goes on with the next part after a lost connection. Another leader's snapshot of the same name may
-have other bytes, so in another epoch the download begins anew.
+have different bytes, so the download restarts in a new epoch.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _GONE: Final = (ErrorCode.SNAPSHOT_NOT_FOUND, ErrorCode.POSITION_OUT_OF_RANGE)
 
 @dataclass(slots=True)
 class Download:
-    """A snapshot that is being fetched from the leader of `epoch`: `position` is the size of what has come."""
+    """A snapshot that is being fetched from the leader of `epoch`. `position` counts the bytes received so far."""
 
     epoch: int
     end: EpochOffset
@@ -33,18 +33,19 @@ class Download:
 
 
 class CommittedDataLost(Exception):
-    """The leader asks to cut records that are known to be committed: it has an older copy of the log. Nothing may be
-    done about it but stop, because what this member did since rests on those records.
+    """The leader asks to truncate records that are known to be committed, so it has an older copy of the log.
+
+    This member can only stop, because its later actions depend on those records.
     """
 
 
 def maybe_send(
     state: QuorumState, to: VoterEndpoint | None, peer_id: int | None, now: float, *, max_wait: float | None = None
 ) -> bool:
-    """Asks for what follows the end of the log, unless that destination is busy; returns whether it did.
+    """Fetches from the end of the log, unless the destination is busy. Returns whether it sent a request.
 
-    `max_wait`: how long the leader may wait for news, in seconds; as configured unless given. During a download it asks
-    the leader, whose `peer_id` is known, for the next part of the snapshot instead.
+    `max_wait`: how long the leader may wait for new data, in seconds (by default as configured). During a download it
+    asks the leader, whose `peer_id` is known, for the next part of the snapshot instead.
     """
     if state.download is not None and state.download.epoch != state.role.epoch:
         state.download = None
@@ -55,7 +56,7 @@ def maybe_send(
 
 
 def maybe_show_life(state: QuorumState, to: VoterEndpoint | None, peer_id: int | None, now: float) -> bool:
-    """Fetches no records, at the end of what is on disk: for a follower whose disk takes long over the last ones."""
+    """Sends a fetch for no records at the synced offset. It shows that a follower with a slow disk is alive."""
     return _maybe_fetch(state, to, peer_id, now, state.log.synced_end, max_wait=0.0, wants_records=False)
 
 
@@ -102,7 +103,7 @@ def _maybe_fetch_part(
 
 
 def take(state: QuorumState, message: Message, response: Response, now: float) -> bool:
-    """Carries out the leader's answer to either request; False when it is of no use here."""
+    """Applies the leader's answer to Fetch or FetchSnapshot. Returns False if the answer is unusable."""
     request = message.request
     if isinstance(request, FetchSnapshotRequest) and isinstance(response, FetchSnapshotResponse):
         if response.error in _GONE:
@@ -131,11 +132,11 @@ def _take_part(state: QuorumState, request: FetchSnapshotRequest, part: FetchSna
 
 
 def apply(state: QuorumState, request: FetchRequest, response: FetchResponse, now: float) -> bool:
-    """Carries out what the leader answered; False when it is of no use here and the fetch is to be tried again later.
+    """Applies the leader's answer. Returns False if the answer is unusable and the fetch must be retried later.
 
-    A follower's log is made equal to the leader's from its end backwards: the leader answers where the epochs
-    diverge, the follower cuts and asks again, until what it has is a prefix of what the leader has (KIP-595). An answer
-    counts only where the log still ends as the `request` said: another one may have come in between.
+    A follower reconciles its log with the leader's from the end backwards (KIP-595). The leader reports where the
+    epochs diverge, and the follower truncates and fetches again until its log is a prefix of the leader's. An answer
+    counts only if the log still ends where it did in the `request`, because another answer may have arrived meanwhile.
     """
     if (request.last_epoch, request.offset) != state.log.end:
         return False

@@ -1,8 +1,8 @@
 """Follower: a voter that fetches from the leader of its epoch.
 
-A fetch offset tells the leader what is durable here. So the next fetch leaves only when the records of the last one are
-on disk. If that takes long, fetches without records show the leader that this voter is alive, and their answers show
-that the leader is. So a slow disk does not cause an election.
+A fetch offset tells the leader what is durable here. So the next fetch is sent only when the records of the last one
+are on disk. If that takes long, fetches without records show the leader that this voter is alive, and their answers
+show that the leader is. So a slow disk does not cause an election.
 
 Every answer from the leader restarts the fetch timeout. When it expires, the follower becomes prospective. It does not
 wait that long if the leader is surely gone: the connection broke, nothing listens at its address, or it has resigned.
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class Follower(Role):
-    """`last_heard`: when the leader itself last answered or spoke, None until it does in this epoch."""
+    """`last_heard` is the time of the last message from the leader itself, or None if there was none in this epoch."""
 
     name = "Follower"
 
@@ -48,7 +48,7 @@ class Follower(Role):
         self.is_lost = is_lost
         self._show_life_at = math.inf
         self._has_waited = False
-        """Whether it has waited for the leader after this member stood still. Reset when the leader is heard."""
+        """Whether this member has given the leader extra time after its own stall. Reset when the leader is heard."""
 
     @property
     def wakes_at(self) -> float:
@@ -72,7 +72,7 @@ class Follower(Role):
             fetching.maybe_show_life(state, self.leader_endpoint, self.leader_id, now)
 
     def heard(self, now: float) -> None:
-        """The leader has shown that it lives."""
+        """The leader has shown that it is alive."""
         self.last_heard = now
         self.is_lost = self._has_waited = False
         self.deadline = now + self.state.config.fetch_timeout
@@ -80,7 +80,7 @@ class Follower(Role):
         self.state.has_heard_leader = True
 
     def lose_leader(self, now: float, wait: float | None = None) -> None:
-        """The leader is gone; becomes prospective after `wait` seconds, a short random time unless given."""
+        """The leader is gone. Becomes prospective after `wait` seconds, by default a short random time."""
         if not self.is_lost or wait is not None:
             self.is_lost = True
             self.deadline = min(self.deadline, now + (self.state.quick_wait() if wait is None else wait))

@@ -1,14 +1,14 @@
 """Leader: the one voter of its epoch that appends. Followers and observers pull from it.
 
 It opens its epoch with a control batch (LEADER_CHANGE). The high watermark is the largest offset that a majority of the
-voters has on disk, but moves only past the start of the epoch: records of earlier epochs count as committed once
-one of this epoch behind them is, never by counting replicas alone (Raft, figure 8). The leader's own share counts
-only as far as it is synced, though followers may fetch sooner.
+voters has on disk, but it moves only once that offset is past the start of the epoch. Records of earlier epochs are
+committed when a later record of this epoch is, never by counting their replicas alone (Raft, figure 8). The leader's
+own log counts only as far as it is synced, though followers may fetch records sooner.
 
-A fetch without news waits until there are records, the high watermark moves, its time is over, or the leader loses its
-role. A leader resigns if a majority has not fetched from it for one and a half fetch timeouts (check quorum). It may be
-cut off, and the others may have elected another leader. If the leader itself stood still, for example because of a slow
-disk, the others' requests are still unread, and it checks again a little later.
+A fetch that finds nothing new waits until there are records, the high watermark moves, it times out, or the leader
+loses its role. A leader resigns if a majority has not fetched from it for one and a half fetch timeouts (check quorum).
+It may be cut off, and the others may have elected another leader. If the leader itself stalled, for example because of
+a slow disk, the others' requests are still unread, and it checks again a little later.
 
 `voter_changes.py` has the rules by which it changes the voters.
 """
@@ -48,7 +48,7 @@ CHECK_QUORUM_FACTOR = 1.5
 
 @dataclass(frozen=True, slots=True)
 class ParkedFetch:
-    """A fetch that waits for news, at the latest until `expires`."""
+    """A fetch that waits for new data, at the latest until `expires`."""
 
     token: object
     request: FetchRequest
@@ -81,7 +81,7 @@ class Leader(Role):
         return tuple(voter for voter in self.state.voters.latest.voters if voter.key != self.state.me)
 
     def open_epoch(self, granting: Collection[int], now: float) -> None:
-        """Appends the control batch without which nothing of this epoch could be committed."""
+        """Appends the control batch that opens the epoch. Nothing in this epoch can be committed without it."""
         voters = self.state.voters
         keys = voters.latest.replicas
         change = LeaderChange(
@@ -128,7 +128,7 @@ class Leader(Role):
         self.deadline = min(expiries + timers)
 
     def _announce(self, peers: Sequence[Voter], now: float) -> None:
-        """Tells voters that do not fetch, at once and then from time to time, that this is the leader."""
+        """Announces this leader to voters that do not fetch, at once and then periodically."""
         state = self.state
         if now >= self._announce_at:
             self._announce_at = now + self._announce_interval
@@ -168,7 +168,7 @@ class Leader(Role):
         return False
 
     def resign(self, now: float) -> None:
-        """Steps down and names as successors the voters that have most of the log."""
+        """Steps down, and names the voters with the longest logs as successors."""
         self.state.become_resigned(by_end_offset((voter.key for voter in self.peers), self.progress), now)
 
     # --- the log ---
@@ -179,7 +179,7 @@ class Leader(Role):
             self.state.append(Batch(base, base + payload.count, self.epoch, payload), now)
 
     def update_high_watermark(self) -> None:
-        """Takes what a majority has on disk as committed, if this leader's own epoch is reached."""
+        """Commits the records that a majority has on disk, provided that they reach this leader's own epoch."""
         end_offsets = {key: entry.end_offset for key, entry in self.progress.items() if entry.end_offset is not None}
         end_offsets[self.state.me] = self.state.log.synced_offset
         reached = min(majority_offset(self.state.voters.latest, end_offsets), self.state.log.end_offset)
@@ -197,7 +197,7 @@ class Leader(Role):
     # --- fetches ---
 
     def handle_fetch(self, token: object, request: FetchRequest, now: float) -> None:
-        """Notes how far the replica has come and answers, or parks the fetch when there is no news for it."""
+        """Records the replica's progress and answers, or parks the fetch if there is nothing new."""
         state = self.state
         if state.is_named(request.replica):
             state.reply(token, state.answer(FetchResponse, error=ErrorCode.INVALID_REQUEST))
@@ -220,7 +220,7 @@ class Leader(Role):
             self._parked.append(ParkedFetch(token, request, now + wait))
 
     def handle_fetch_snapshot(self, token: object, request: FetchSnapshotRequest, now: float) -> None:
-        """Has the driver send a part of a snapshot, if there is one of this name."""
+        """Asks the driver to send a part of the named snapshot, if it exists."""
         self._note_life(request.replica, now)
         self.state.reply(token, self.state.answer(FetchSnapshotResponse, end=request.end, position=request.position))
 
@@ -232,7 +232,7 @@ class Leader(Role):
             self.update_high_watermark()
 
     def _note_life(self, replica: ReplicaKey, now: float) -> None:
-        """A fetch in this epoch, whatever it is answered, shows that a voter is there and follows."""
+        """Any fetch in this epoch, whatever the answer, shows that the voter is alive and follows this leader."""
         voters = self.state.voters.latest
         if replica in voters:
             self._recently_heard.add(replica)
@@ -268,7 +268,7 @@ class Leader(Role):
         self._parked = []
         self.voter_changes.close()
 
-    # --- for people ---
+    # --- reporting ---
 
     def describe(self, now: float) -> tuple[list[ReplicaStatus], list[ReplicaStatus]]:
         """The voters and the observers; one that has not fetched for `OBSERVER_SESSION` is forgotten."""
@@ -289,7 +289,7 @@ class Leader(Role):
 
 
 def require_leader(role: Role) -> Leader:
-    """The role, if it is a leader's; else the caller asked the wrong node."""
+    """Returns the role if it is `Leader`. Otherwise the caller asked the wrong node."""
     if not isinstance(role, Leader):
         raise LocalProtocolError(f"only a leader appends, this is {role}")
     return role

@@ -48,7 +48,7 @@ class Batch:
 
 
 class LogView:
-    """Start and end of the log, its epochs and what of it is durable. All offsets; the end is exclusive."""
+    """The log's start, end, epochs and durable part, all as offsets. The end is exclusive."""
 
     __slots__ = ("_epochs", "end_offset", "generation", "snapshot", "start_epoch", "start_offset", "synced_offset")
 
@@ -60,9 +60,9 @@ class LogView:
         start_epoch: int = 0,
         snapshot: EpochOffset | None = None,
     ) -> None:
-        """`epochs`: each epoch in the log with the offset at which it starts, ascending. `start_epoch`: that of the
-        last record before the log's start, which only a snapshot has. `snapshot`: the newest one. A log that does not
-        begin at 0 begins behind its oldest snapshot.
+        """`epochs`: each epoch in the log with its start offset, ascending. `start_epoch`: the epoch of the last record
+        before the log's start, which exists only in a snapshot. `snapshot`: the newest snapshot. A log that does not
+        begin at 0 begins right after its oldest snapshot.
         """
         self.snapshot = snapshot
         self.start_offset = start_offset
@@ -70,7 +70,7 @@ class LogView:
         self.end_offset = end_offset
         self.synced_offset = end_offset
         self.generation = 0
-        """Counts truncations, so that a sync from before one does not count for the new log."""
+        """Counts truncations, so that a sync that began before a truncation does not count for the new log."""
         self._epochs = list(epochs)
 
     @property
@@ -80,7 +80,7 @@ class LogView:
 
     @property
     def start(self) -> EpochOffset:
-        """Where the log begins. A snapshot has what came before."""
+        """Where the log begins. Earlier records are in a snapshot."""
         return EpochOffset(self.start_epoch, self.start_offset)
 
     @property
@@ -89,7 +89,7 @@ class LogView:
 
     @property
     def synced_end(self) -> EpochOffset:
-        """Where the part of the log ends that is on disk."""
+        """The end of the part of the log that is on disk."""
         return self._end_before(self.synced_offset)
 
     @property
@@ -116,7 +116,7 @@ class LogView:
             self.snapshot = self.start if self.start_offset else None
 
     def start_at(self, start: EpochOffset) -> None:
-        """Empties the log. It goes on behind a snapshot of everything before `start`."""
+        """Empties the log. It continues after a snapshot of everything before `start`."""
         self._epochs.clear()
         self.start_epoch, self.start_offset = start
         self.end_offset = self.synced_offset = start.offset
@@ -129,7 +129,7 @@ class LogView:
             self.snapshot = end
 
     def trim(self, start: EpochOffset) -> None:
-        """Forgets what is before `start`."""
+        """Forgets the log before `start`."""
         if not self.has(start):
             raise ValueError(f"cannot begin [{self.start_offset}, {self.end_offset}) at {start}")
         first = bisect_right(self._epochs, start.offset, key=lambda entry: entry.offset) - 1
@@ -148,8 +148,8 @@ class LogView:
         return EpochOffset(self._epochs[index - 1].epoch if index else self.start_epoch, offset)
 
     def begins_after(self, fetch_offset: int, last_fetched_epoch: int) -> bool:
-        """Whether a log that ends at `fetch_offset` lacks what was before this log's start, so that only a snapshot
-        can help it.
+        """Whether a log that ends at `fetch_offset` lacks records from before this log's start, and so needs a
+        snapshot.
         """
         if self.start_offset == 0:
             return False
@@ -166,7 +166,7 @@ class LogView:
         return EpochOffset(self._epochs[index - 1].epoch, end)
 
     def divergence(self, fetch_offset: int, last_fetched_epoch: int) -> EpochOffset | None:
-        """Where a log that ends at `fetch_offset` in `last_fetched_epoch` leaves this one; None when it is a prefix."""
+        """Where a log that ends at `fetch_offset` in `last_fetched_epoch` diverges from this one. None for a prefix."""
         if fetch_offset == 0 and self.start_offset == 0:
             return None
         end = self.end_offset_for_epoch(last_fetched_epoch)

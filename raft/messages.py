@@ -1,8 +1,8 @@
 """The messages between members of the quorum, without versions and nesting.
 
-The driver translates to and from the wire's messages of the same names. An object of these classes that exists is
-well formed: constructors refuse the rest, so that the roles need not check again. Epochs are leader epochs, offsets
-are log offsets, `leader_id` is None when the sender knows no leader.
+The driver translates to and from the wire messages of the same names. The constructors reject malformed messages, so
+the roles need not check again. Epochs are leader epochs, offsets are log offsets, `leader_id` is None when the sender
+knows no leader.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint
 class VoteRequest:
     """`candidate` asks `voter` for its vote in `epoch`, or with `pre_vote` whether it would get one.
 
-    `log_end`: the end of the candidate's log. A pre-vote carries the sender's present epoch, a vote one it has entered
-    for the purpose; in both the log's last epoch cannot be beyond it, and in a vote it must be smaller.
+    `log_end` is the end of the candidate's log. A pre-vote carries the sender's current epoch, and a vote carries the
+    new epoch of the election. The log's last epoch must be at most `epoch` in a pre-vote, and smaller in a vote.
     """
 
     cluster_id: str | None
@@ -57,7 +57,7 @@ class BeginQuorumEpochRequest:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EndQuorumEpochRequest:
-    """`leader_id` gives up `epoch` and names who should follow it, the best first."""
+    """`leader_id` resigns from `epoch` and names its preferred successors, the best first."""
 
     cluster_id: str | None
     epoch: int
@@ -72,11 +72,11 @@ class EndQuorumEpochRequest:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FetchRequest:
-    """`replica` has the log up to `offset`, ending in `last_epoch`, and asks for what follows.
+    """`replica` has the log up to `offset`, ending in `last_epoch`, and asks for the records after that.
 
-    `epoch` is the one it believes to be current; `max_wait` (seconds) how long the leader may wait for news;
-    `high_watermark` the one it knows, None when its version does not tell (then only records are news). Without
-    `wants_records` it only shows that it is there, and asks whether the leader is.
+    `epoch` is the current epoch as far as the replica knows. `max_wait` is how many seconds the leader may wait for new
+    data. `high_watermark` is the replica's, or None if the request version lacks it (then only records end the wait).
+    If `wants_records` is False, the replica only shows that it is alive and checks that the leader is.
     """
 
     cluster_id: str | None
@@ -117,7 +117,7 @@ class FetchSnapshotRequest:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AddVoterRequest:
-    """The leader is to make `voter` a voter. Without `ack_when_committed` it answers when this is in its log.
+    """Asks the leader to add `voter`. Without `ack_when_committed` it answers once the change is in its log.
 
     It answers after `timeout` seconds at the latest.
     """
@@ -133,7 +133,7 @@ class AddVoterRequest:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RemoveVoterRequest:
-    """The leader is to take its vote from `voter`."""
+    """Asks the leader to remove `voter` from the voter set."""
 
     cluster_id: str | None
     voter: ReplicaKey
@@ -144,7 +144,7 @@ class RemoveVoterRequest:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UpdateVoterRequest:
-    """`voter` has other endpoints, or software that supports other versions, than the leader of `epoch` knows."""
+    """Tells the leader of `epoch` that the endpoints or supported versions of `voter` have changed."""
 
     cluster_id: str | None
     epoch: int
@@ -156,9 +156,9 @@ class UpdateVoterRequest:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VersionsRequest:
-    """A leader asks a future voter which levels of `kraft.version` it supports, and so whether it can be reached.
+    """A leader asks a future voter which levels of `kraft.version` it supports. This also shows that it is reachable.
 
-    `cluster_id` and `node_id` say whom it expects at that address.
+    `cluster_id` and `node_id` identify the node that the leader expects at that address.
     """
 
     cluster_id: str
@@ -242,7 +242,8 @@ class FetchResponse(Response):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FetchSnapshotResponse(Response):
-    """The answer to FetchSnapshot: `size` bytes are the whole snapshot, and `data` has `length` from `position` on.
+    """The answer to FetchSnapshot. The whole snapshot has `size` bytes, and `data` holds `length` bytes from `position`
+    on.
 
     `data` belongs to the driver. The core does not know the files, so the driver of a leader adds everything but `end`
     and `position`.
@@ -261,7 +262,7 @@ class FetchSnapshotResponse(Response):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VoterChangeResponse(Response):
-    """The answer to AddVoter, RemoveVoter and UpdateVoter; `reason` tells people why it was refused."""
+    """The answer to AddVoter, RemoveVoter and UpdateVoter; `reason` explains a refusal."""
 
     reason: str = ""
 

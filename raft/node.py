@@ -1,27 +1,27 @@
 """The core: one member of the metadata quorum.
 
     step(event, now)       something happened
-    ready() -> Ready       what is to be done about it, in order
+    ready() -> Ready       the resulting work, in order
     advance(ready)         it is done
     next_deadline()        when to step `TimePassed`, if nothing happens before
 
 The driver steps one event at a time and carries out the `Ready` of each before it steps the next. Given the same
 events, times and random numbers the core does the same things.
 
-What it keeps true, whatever the network does and whenever a member crashes:
+These invariants hold, whatever the network does and whenever a member crashes:
 
-- An epoch has at most one leader. (A voter grants one vote an epoch, remembers it on disk, and majorities overlap.)
+- An epoch has at most one leader. (A voter grants one vote per epoch, remembers it on disk, and majorities overlap.)
 - Epoch and high watermark never go back.
-- What is below a high watermark is in the log of every later leader, so it is the same everywhere and stays. (A vote is
-  granted only to a log that is no older than the voter's; the high watermark counts records on disk, and moves only on
-  records of the leader's own epoch.)
+- Records below a high watermark are in the log of every later leader, so they are the same everywhere and permanent. (A
+  vote is granted only to a log that is no older than the voter's; the high watermark counts records on disk, and moves
+  only on records of the leader's own epoch.)
 
-What is left to the driver: the file of the election state, the log with its records, the network, the clock.
+The driver handles the election state file, the log with its records, the network and the clock.
 
 Errors are answered as Apache Kafka answers them: FENCED_LEADER_EPOCH to a request of an old epoch, UNKNOWN_LEADER_EPOCH
 to a fetch of an epoch not seen here, NOT_LEADER_OR_FOLLOWER to a fetch that reached the wrong node, INVALID_VOTER_KEY
-to what was meant for another directory, INCONSISTENT_CLUSTER_ID, INVALID_REQUEST. Every answer carries epoch and
-leader, so that whoever asked learns of them.
+to a request meant for another directory, INCONSISTENT_CLUSTER_ID, INVALID_REQUEST. Every answer carries epoch and
+leader, so that the requester learns them.
 
 KIP-595 (the protocol), KIP-853 (voters in the log), KIP-996 (pre-vote), KIP-1166 (the high watermark in fetches).
 """
@@ -91,10 +91,12 @@ class RaftNode:
         random: Callable[[], float],
         least_epoch: Callable[[], int] = lambda: 0,
     ) -> None:
-        """`log` and `voters`: what the log holds, all of it synced. `persisted`: the content of `quorum-state`.
-        `random`: numbers from 0 to less than 1. `least_epoch`: the first epoch that is certainly new, even where all
-        voters go back to an older copy of their disks; a member asks for it when it stands for election and has heard
-        no leader since it started."""
+        """`log` and `voters`: the content of the log, all of it synced. `persisted`: the content of `quorum-state`.
+        `random`: returns numbers in [0, 1).
+
+        `least_epoch` returns the first epoch that is certainly new, even if all voters were restored from older copies
+        of their disks. A member calls it when it stands for election and has heard from no leader since it started.
+        """
         self._state = QuorumState(config, identity, log, voters, persisted, random, least_epoch)
         self._persisted = persisted
         self._is_running = False
@@ -103,7 +105,7 @@ class RaftNode:
     # --- the four verbs ---
 
     def step(self, event: Event, now: float) -> None:
-        """Takes what happened at `now` (seconds, never decreasing)."""
+        """Handles an event that happened at `now` (seconds, never decreasing)."""
         if self._taken is not None or self._state.ready:
             raise LocalProtocolError("take and advance the Ready of the last step before the next step")
         if self._is_running == isinstance(event, Started):
@@ -117,7 +119,7 @@ class RaftNode:
                 return
 
     def ready(self) -> Ready:
-        """The work that the last step wants done."""
+        """The work that results from the last step."""
         self._taken = self._state.ready
         return self._taken
 
@@ -129,10 +131,10 @@ class RaftNode:
         self._state.ready = Ready()
 
     def next_deadline(self) -> float:
-        """When to step `TimePassed`; infinity when only an event can bring anything."""
+        """When to step `TimePassed`. Infinity if the node only waits for other events."""
         return min(self._state.role.wakes_at, self._state.requests.next_retry)
 
-    # --- what can be seen from outside ---
+    # --- public state ---
 
     @property
     def role(self) -> Role:
@@ -148,7 +150,7 @@ class RaftNode:
 
     @property
     def high_watermark(self) -> int | None:
-        """The end of what is known to be committed; None until a leader has said."""
+        """The end of the records known to be committed, or None until a leader has reported it."""
         return self._state.high_watermark
 
     @property
@@ -194,7 +196,7 @@ class RaftNode:
                 pass
 
     def _start(self, now: float) -> None:
-        """Takes up what was on disk. Nobody is disturbed by a pre-vote, so no voter waits for a whole timeout."""
+        """Resumes from the state on disk. A pre-vote disrupts nothing, so no voter waits for a full timeout."""
         state, was = self._state, self._persisted
         self._is_running = True
         epoch = max(was.epoch, state.log.last_epoch)
@@ -294,12 +296,15 @@ class RaftNode:
         return state.answer(VoteResponse, granted=granted)
 
     def _is_me(self, key: ReplicaKey | None) -> bool:
-        """Whether a request for `key` is for this replica; one that does not say is, and one without directory too."""
+        """Whether a request for `key` is meant for this replica. A request may leave out the key or its directory."""
         return key is None or self._state.is_named(key)
 
     def _is_impostor(self, candidate: ReplicaKey) -> bool:
-        """Whether the voters know the candidate's node with another directory: a voter that lost its disk has no vote
-        and gets none. (A node that they do not know may be a voter of a newer set, and may get one.)"""
+        """Whether the voter set has the candidate's node with a different directory.
+
+        A voter that lost its disk can neither vote nor be elected. An unknown node may be a voter in a newer set, so it
+        may get a vote.
+        """
         voter = self._state.voters.latest.get(candidate.id)
         return voter is not None and voter.key != candidate
 
@@ -331,7 +336,7 @@ class RaftNode:
         return ErrorCode.INVALID_REQUEST if request.leader_id < 0 else ErrorCode.NONE
 
     def _succession_wait(self, preferred: tuple[ReplicaKey, ...]) -> float | None:
-        """How long the successor at this place of the list waits: the first not at all, the next ones ever longer."""
+        """How long this successor waits. The first in the list does not wait, and each later one waits longer."""
         state = self._state
         if not preferred:
             return None
@@ -375,10 +380,10 @@ class RaftNode:
         state.role.handle_response(message, response, now)
 
     def _learn(self, epoch: int, leader_id: int | None, endpoint: VoterEndpoint | None, now: float) -> bool:
-        """Takes note of the leader and the epoch that a peer speaks of; False when it cannot be true."""
+        """Records the leader and the epoch that a peer reports. Returns False if they cannot be true."""
         state, role = self._state, self._state.role
         if state.is_me(leader_id) and not (isinstance(role, Leader) and epoch == role.epoch):
-            leader_id = None  # It led once; whoever says so has not heard yet that it does no more.
+            leader_id = None  # The peer has not heard yet that this node no longer leads.
         if leader_id is not None and endpoint is None:
             endpoint = state.voter_endpoint(leader_id)
         if epoch == role.epoch and leader_id is not None:

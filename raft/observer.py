@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 class Observer(Role):
     """Follows `leader_id`, or looks for a leader when that is None or has not answered by `deadline`.
 
-    While it looks, `deadline` is when the server asked last is given up, and another is asked.
+    While it looks, `deadline` is the time to give up on the current server and ask the next.
     """
 
     name = "Observer"
@@ -93,7 +93,7 @@ class Observer(Role):
         self.deadline = now + self.state.config.fetch_timeout
 
     def _try_again(self, now: float) -> None:
-        """The others name the same leader. If a request to it is still waiting, this is nothing new."""
+        """Other servers name the same leader. Nothing changes if a request to it is still pending."""
         if self.leader_endpoint is not None and self.state.requests.is_ready(self.leader_endpoint, now):
             self._is_lost = False
             self._is_doubtful = True

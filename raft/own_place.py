@@ -1,10 +1,10 @@
-"""What a controller asks of the leader so that the voter set has it as it is: its vote, its endpoints, its versions.
+"""The requests with which a controller keeps its own entry in the voter set current: vote, endpoints and versions.
 
-A voter whose address has changed says so itself. A controller without a vote asks for one only if it is configured to
-join (`auto_join`). If the voters know its node with another directory, it has lost its disk. Then that voter has to go
-first: it can never come back, and a node has one vote.
+A voter reports a change of its own address. A controller that is not a voter asks to join only if `auto_join` is set.
+If the voter set has its node with a different directory, the controller has lost its disk. The old voter must then be
+removed first, because it can never come back and a node has only one vote.
 
-All this waits until the member has what is committed, because only then it knows the voters.
+These requests wait until the member has all committed records, because only then does it know the voters.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""How far each replica has come, as its fetches tell the leader."""
+"""The progress of each replica, as the leader learns it from fetches."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ OBSERVER_SESSION = 300.0
 
 @dataclass(slots=True)
 class Progress:
-    """A replica's log end offset; when it last fetched, and when it last had all that the leader had then.
+    """A replica's log end offset, the time of its last fetch, and the last time it was caught up with the leader.
 
     Offsets and times are None until the first fetch. Times are seconds on the driver's clock.
     """
@@ -36,7 +36,7 @@ class Progress:
 
 @dataclass(frozen=True, slots=True)
 class ReplicaStatus:
-    """The leader's report on a replica. None if it has not heard from it. Times are on the driver's clock."""
+    """The leader's report on a replica. Values are None until the replica fetches. Times are on the driver's clock."""
 
     key: ReplicaKey
     end_offset: int | None
@@ -45,7 +45,9 @@ class ReplicaStatus:
 
 
 def majority_offset(voters: VoterSet, end_offsets: Mapping[ReplicaKey, int]) -> int:
-    """The largest offset that a majority of the voters has reached; a voter not in `end_offsets` has reached none."""
+    """The largest offset that a majority of the voters has reached; a voter not in `end_offsets` counts as having
+    nothing.
+    """
     reached = sorted((end_offsets.get(key, -1) for key in voters.replicas), reverse=True)
     return reached[voters.majority() - 1]
 

@@ -1,11 +1,11 @@
-"""Prospective: a voter that has lost its leader asks whether it would be elected, before it disturbs anybody (KIP-996).
+"""Prospective: a voter without a leader that asks whether it would win, before it starts an election (KIP-996).
 
-It stays in its epoch, so that a voter which alone cannot reach the leader changes nothing for the others: they still
-hear the leader and refuse. With a majority it becomes a candidate; without one it goes back to its leader if it
-knows one, or waits, each time for a random while.
+It stays in its epoch. If it is the only voter that cannot reach the leader, nothing changes for the others: they still
+hear the leader and refuse. With a majority it becomes a candidate. Otherwise it returns to its leader, if it knows one,
+or waits. In both cases it tries again after a random time.
 
-If elections fail again and again, the voters may be others by now, at least for somebody who was away for long. So it
-also asks the bootstrap servers for a leader.
+If elections keep failing, the voter set may have changed while this member was away. So it also asks the bootstrap
+servers for a leader.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """The state that all roles of one member share, and the one place where roles are swapped.
 
-`TRANSITIONS` says which role may follow which; `_swap` checks it, has the election state persisted before anything the
-new role sends, drops the requests of the old role, and tells the application when epoch, leader or its endpoint
-changed.
+`TRANSITIONS` lists the legal role changes, and `_swap` enforces it. `_swap` also has the election state persisted
+before the new role sends anything, and drops the requests of the old role. It notifies the application when the epoch,
+the leader or the leader's endpoint changes.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ TRANSITIONS: Mapping[type[Role], frozenset[type[Role]]] = {
 
 
 class QuorumState:
-    """The member's identity, log, voters, requests and outputs, and its present `role`."""
+    """The member's identity, log, voters, requests and outputs, and its current `role`."""
 
     role: Role
 
@@ -59,7 +59,7 @@ class QuorumState:
         random: Callable[[], float],
         least_epoch: Callable[[], int],
     ) -> None:
-        """`persisted`: what the file says; `random`: numbers from 0 to less than 1; `least_epoch`: see `RaftNode`."""
+        """`persisted`: the content of `quorum-state`. `random` and `least_epoch`: see `RaftNode`."""
         self.config = config
         self.identity = identity
         self.log = log
@@ -78,7 +78,7 @@ class QuorumState:
         self.has_heard_leader = False
         """Whether there was any leader since this member started, itself included."""
         self.next_voter_request = -math.inf
-        """When this member may ask the leader again to change its place among the voters."""
+        """When this member may next ask the leader to change its entry in the voter set."""
         self._next_bootstrap = 0
 
     def __str__(self) -> str:
@@ -98,7 +98,7 @@ class QuorumState:
 
     @property
     def may_fetch(self) -> bool:
-        """Whether this member's disk has done its work, so that the next fetch can tell the truth."""
+        """Whether this member's disk has caught up, so that the next fetch reports a durable offset."""
         return self.log.is_synced and self.installing is None
 
     def is_me(self, leader_id: int | None) -> bool:
@@ -106,7 +106,7 @@ class QuorumState:
         return leader_id == self.me.id and self.own_endpoint is not None
 
     def is_named(self, key: ReplicaKey) -> bool:
-        """Whether a peer means this member by `key`, with its directory or without one."""
+        """Whether `key`, with or without a directory, refers to this member."""
         return key.id == self.me.id and key.directory_id in (self.me.directory_id, ZERO_UUID)
 
     @property
@@ -123,7 +123,7 @@ class QuorumState:
         return None if voter is None else voter.endpoint(self.identity.listener)
 
     def bootstrap_servers(self) -> Iterator[VoterEndpoint]:
-        """Where to ask for a leader, each once, beginning with the one after the last one tried.
+        """The servers to ask for a leader, each listed once, starting after the last one tried.
 
         The voters are asked too, because the configured servers may all have been replaced since.
         """
@@ -144,7 +144,7 @@ class QuorumState:
         return self.config.quick_min + (self.config.quick_max - self.config.quick_min) * self._random()
 
     def stand_back_wait(self) -> float:
-        """How long to leave the field to someone who seems about to stand for election."""
+        """How long to hold back for another voter that seems about to stand for election."""
         return self.config.quick_max + self.quick_wait()
 
     def backoff_wait(self) -> float:
@@ -165,7 +165,7 @@ class QuorumState:
         self.ready.replies.append(Reply(token, response, read_from))
 
     def answer(self, kind: type[R], *, error: ErrorCode = ErrorCode.NONE, **fields: Any) -> R:
-        """A response of that kind, with what this member knows of the quorum."""
+        """A response of that kind, with the epoch and the leader as this member knows them."""
         leader_id = self.role.leader_id
         endpoint = None
         if leader_id is not None:
@@ -173,14 +173,14 @@ class QuorumState:
         return kind(epoch=self.role.epoch, leader_id=leader_id, endpoint=endpoint, error=error, **fields)
 
     def persist(self) -> None:
-        """Has the election state written if it differs from what is on disk."""
+        """Asks the driver to write the election state if it differs from the one on disk."""
         election_state = self.role.election_state()
         if election_state != self._persisted:
             self._persisted = election_state
             self.ready.election_state = election_state
 
     def append(self, batch: Batch, now: float) -> None:
-        """Appends to the log; asks for a sync if others may come to count on this member's copy."""
+        """Appends to the log; asks for a sync if others may rely on this member's copy."""
         self.log.append(batch)
         self.ready.append.append(batch)
         if self.identity.endpoints:
@@ -202,7 +202,7 @@ class QuorumState:
             self.voters_changed(now)
 
     def start_log_at(self, start: EpochOffset, voters: VoterSet, now: float) -> None:
-        """Empties the log, which goes on behind the snapshot of this name with these voters; at 0 behind none."""
+        """Empties the log. It continues after the named snapshot, which has these voters. At 0 there is no snapshot."""
         self.log.start_at(start)
         self.ready.start_at = start
         before = self.voters.latest
@@ -211,7 +211,7 @@ class QuorumState:
             self.voters_changed(now)
 
     def install_snapshot(self, end: EpochOffset, voters: VoterSet, now: float) -> None:
-        """A fetched snapshot is on disk. The log goes on behind it, unless it has come as far by itself meanwhile."""
+        """A fetched snapshot is on disk. The log continues after it, unless the log has got that far meanwhile."""
         if isinstance(self.role, Leader) or self.log.has(end):
             return
         if self.high_watermark is not None and end.offset < self.high_watermark:
@@ -234,7 +234,7 @@ class QuorumState:
         leader_id: int | None = None,
         deadline: float | None = None,
     ) -> None:
-        """Knows no leader in `epoch`. A vote given in it is kept. Until `deadline` others may come forward."""
+        """The leader of `epoch` is unknown. Keeps any vote cast in it, and waits for a leader until `deadline`."""
         voted: ReplicaKey | None = None
         if epoch == self.role.epoch:
             leader_id, voted = self.role.leader_id, self.role.voted
@@ -247,7 +247,7 @@ class QuorumState:
     def become_follower(
         self, epoch: int, leader_id: int, endpoint: VoterEndpoint, now: float, *, lost_until: float | None = None
     ) -> None:
-        """Follows `leader_id` at `endpoint`; `lost_until`: it is not there, stand for election at that time."""
+        """Follows `leader_id` at `endpoint`. With `lost_until` the leader is gone: stand for election at that time."""
         voted = self.role.voted if epoch == self.role.epoch else None
         deadline = now + self.config.fetch_timeout if lost_until is None else lost_until
         if self.is_voter:
@@ -256,7 +256,7 @@ class QuorumState:
             self._swap(Observer(self, epoch, leader_id, endpoint, voted, deadline))
 
     def become_prospective(self, now: float) -> None:
-        """Asks whether an election would be won, in the present epoch."""
+        """Starts a pre-vote in the current epoch."""
         role = self.role
         deadline = now + self.election_wait()
         self._swap(Prospective(self, role.epoch, deadline, role.leader_id, role.leader_endpoint, role.voted))
@@ -301,9 +301,7 @@ class QuorumState:
             self.ready.leadership = Leadership(role.epoch, role.leader_id, endpoint, start_offset)
 
     def voters_changed(self, now: float) -> None:
-        """Takes the role that fits the voters, after they or the high watermark changed: with a vote one stands for
-        election, without one does not.
-        """
+        """Takes the right role after the voters or the high watermark changed. Only voters stand for election."""
         role = self.role
         if isinstance(role, Leader | Resigned) or isinstance(role, Observer) != self.is_voter:
             return

@@ -1,9 +1,9 @@
 """The outputs of `RaftNode.ready`: everything that the core wants done.
 
-The fields of `Ready` stand in the order in which the driver must act. Two of them carry the safety of the protocol:
-the election state is on disk before anything else happens, so that no vote is cast twice and no record of an epoch
-exists before the epoch does; and `sync` is only asked for here, never waited for: whatever depends on durable records
-(a follower's next fetch, the leader's own share of a majority) comes in a later `Ready`, after the event `Synced`.
+The fields of `Ready` are in the order in which the driver must act. The safety of the protocol depends on two of them.
+The election state is on disk before anything else happens, so no vote is cast twice and no record exists before its
+epoch does. `sync` only starts a sync. Anything that needs durable records (a follower's next fetch, the leader's own
+part in a majority) comes in a later `Ready`, after the event `Synced`.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ class VoterChange:
 
 @dataclass(frozen=True, slots=True)
 class Sync:
-    """The log is to be durable up to `offset`. `generation` tells one log from the same log cut and written anew."""
+    """Make the log durable up to `offset`. `generation` distinguishes the log before and after a truncation."""
 
     offset: int
     generation: int
@@ -65,7 +65,7 @@ class Sync:
 
 @dataclass(frozen=True, slots=True)
 class SnapshotPart:
-    """Bytes of the snapshot `end`, which belong at `position`. With the first part its file begins anew."""
+    """Bytes of the snapshot `end`, which belong at `position`. The first part starts the file from scratch."""
 
     end: EpochOffset
     position: int
@@ -108,10 +108,10 @@ class Reply:
 
 @dataclass(frozen=True, slots=True)
 class Leadership:
-    """The leader of `epoch`: `leader_id` (None: nobody known) at `endpoint`.
+    """The leader of `epoch`: `leader_id` (None if unknown) at `endpoint`.
 
     `start_offset`: where the epoch starts in the log, when the leader is this node. It may act as leader once it has
-    applied what is committed up to and including that offset.
+    applied the committed records up to and including that offset.
     """
 
     epoch: int
@@ -128,13 +128,13 @@ class Ready:
     """The result of one step, in the order in which the driver must act."""
 
     warnings: list[str] = field(default_factory=list)
-    """For the log: a peer sent something impossible, which was ignored."""
+    """Messages to log: a peer sent something impossible, which was ignored."""
     election_state: ElectionState | None = None
     """Write and sync this before anything else."""
     truncate_to: int | None = None
     """Truncate the log here, before appending. Remove the snapshots that reach beyond."""
     start_at: EpochOffset | None = None
-    """Empty the log, and let it begin here, behind the snapshot of this name. At offset 0 there is none: remove all."""
+    """Empty the log and restart it here, after the snapshot of this name. At offset 0, remove all snapshots."""
     trim_to: EpochOffset | None = None
     """Forget the log before this snapshot, and older snapshots."""
     snapshot_part: SnapshotPart | None = None

@@ -1,8 +1,8 @@
-"""The requests that are under way, and the wait after a failure before a node is asked again.
+"""The requests in flight, and the backoff before a node that failed is asked again.
 
-Each node gets one request at a time. After a failure it gets none for the retry backoff, which doubles with every
-further failure, up to eight times. After a change of role everything is forgotten, because late answers belong to the
-old role.
+Each node gets one request at a time. After a failure the next request waits for the retry backoff, which doubles with
+every further failure, up to eight times its initial length. After a change of role everything is forgotten, because
+late answers belong to the old role.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class Requests:
         return message
 
     def answered(self, correlation: int) -> Message | None:
-        """Takes the request that was answered out of flight; None when nobody waits for it any more."""
+        """Removes and returns the request that was answered. None if it is no longer awaited."""
         message = self._take(correlation)
         if message is not None:
             destination = self._destinations[message.to]
@@ -57,11 +57,11 @@ class Requests:
         return message
 
     def failed(self, correlation: int) -> Message | None:
-        """Takes the request that failed out of flight; None when nobody waits for it any more."""
+        """Removes and returns the request that failed. None if it is no longer awaited."""
         return self._take(correlation)
 
     def back_off(self, to: VoterEndpoint, now: float) -> None:
-        """Leaves the destination alone for a while: its answer, or the lack of one, was of no use."""
+        """Pauses requests to the destination, because it gave no usable answer."""
         destination = self._destinations.setdefault(to, _Destination())
         destination.not_before = now + self.retry_backoff * 2 ** min(destination.failures, _MOST_DOUBLINGS)
         destination.failures += 1
@@ -72,7 +72,7 @@ class Requests:
         self._destinations.clear()
 
     def end_backoffs(self, now: float) -> None:
-        """Lets the destinations be asked again whose pause is over."""
+        """Allows requests again to destinations whose backoff has expired."""
         for destination in self._destinations.values():
             if destination.not_before <= now:
                 destination.not_before = -math.inf

@@ -2,8 +2,8 @@
 
 It tells the other voters, naming those whose logs reach furthest first, so that they hold an election without waiting
 for a timeout. It keeps its epoch and its vote for itself, so it cannot help to elect a second leader of the epoch. A
-leader that was restarted is resigned too: what it wrote but had not synced may be gone, and a leader of the same epoch
-would write other records in its place.
+leader that was restarted is resigned too: its unsynced records may be gone, and leading the same epoch again would put
+different records at their offsets.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class Resigned(Role):
-    """Sends EndQuorumEpoch to all voters until each has answered; stands again at `deadline`."""
+    """Sends EndQuorumEpoch to all voters until each has answered; stands for election again at `deadline`."""
 
     name = "Resigned"
 

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class Role:
-    """One role in one epoch. It holds what has meaning in that role only; the rest is in the `QuorumState`.
+    """One role in one epoch. It holds only the state of that role. Shared state is in `QuorumState`.
 
     `deadline`: when `poll` is to be called again, whatever else happens (seconds on the driver's clock).
     """
@@ -35,13 +35,14 @@ class Role:
         return self.deadline
 
     def stood_still(self, now: float) -> bool:
-        """Whether this member itself did nothing for a while, for example because of a slow disk, so that the deadline
-        is long past. Requests from that time are still unread, so the silence of others means nothing.
+        """Whether this member stalled, for example on a slow disk, so that the deadline is long past.
+
+        Requests from that time are still unread, so the silence of other members means nothing.
         """
         return now - self.deadline > self.state.config.fetch_timeout / 4
 
     def poll(self, now: float) -> None:
-        """Do what is due: send the requests that may be sent, and change the role if the deadline has come.
+        """Sends the requests that are due, and changes the role if the deadline has passed.
 
         May be called at any time, and as often as needed.
         """
@@ -56,7 +57,7 @@ class Role:
         return False
 
     def handle_response(self, message: Message, response: Response, now: float) -> None:
-        """Takes an answer of this epoch to a request that this role sent. By default it means nothing any more."""
+        """Handles an answer in this epoch to a request that this role sent. The default ignores it."""
 
     def handle_failure(self, message: Message, unreachable: bool, now: float) -> None:
         """Takes note that a request of this role will get no answer."""
@@ -65,7 +66,7 @@ class Role:
         """A vote or pre-vote was granted. The role may let the candidate go first."""
 
     def lose_leader(self, now: float) -> None:
-        """Told that the leader is not there any more. By default there is no leader to lose."""
+        """The leader is gone. The default does nothing, because most roles have no leader."""
 
     def close(self) -> None:
         """Another role has taken over: answer the requests that still wait for this one."""

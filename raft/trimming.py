@@ -13,7 +13,7 @@ from barnabas.protocol.dataclass import dataclass
 from barnabas.raft.log_view import EpochOffset
 
 _WORTHWHILE: Final = 256 * 1024
-"""Bytes of records after which a small snapshot is written, before Kafka's limit. So a start stays quick."""
+"""Bytes of records after which a small snapshot is written, before Kafka's limit. This keeps startup quick."""
 _TIMES_ITS_SIZE: Final = 4
 
 
@@ -34,8 +34,10 @@ class SegmentSize(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SnapshotLimits:
-    """`max_bytes` of records and `max_seconds` pass between two snapshots at most. What is older than `retention_ms`
-    goes, and the oldest of more than `retention_bytes`. 0 seconds, or a negative retention, sets no limit.
+    """At most `max_bytes` of records and `max_seconds` lie between two snapshots.
+
+    Data older than `retention_ms` is deleted, and so is the oldest data beyond `retention_bytes`. 0 seconds, or a
+    negative retention, means no limit.
     """
 
     max_bytes: int = 20 * 1024 * 1024
@@ -44,17 +46,17 @@ class SnapshotLimits:
     retention_ms: int = 7 * 24 * 3600 * 1000
 
     def is_due(self, new_bytes: int, seconds: float, last_size: int) -> bool:
-        """Whether to write a snapshot: so many bytes and seconds after the last one, which has `last_size` bytes."""
+        """Whether to write a snapshot this many bytes and seconds after the last one, which has `last_size` bytes."""
         if not new_bytes:
             return False
         enough = min(self.max_bytes, max(_WORTHWHILE, _TIMES_ITS_SIZE * last_size))
         return new_bytes >= enough or 0 < self.max_seconds <= seconds
 
     def new_start(self, snapshots: Sequence[Kept], segments: Sequence[SegmentSize], now_ms: int) -> EpochOffset | None:
-        """The snapshot behind which the log should begin from now on. None if it stays as it is.
+        """The snapshot after which the log should begin from now on, or None to leave the log as it is.
 
-        The oldest is first in both lists. Only whole segments can go. The log begins behind the oldest snapshot that
-        its first segment reaches, because the next start must find the same place.
+        Both lists are oldest first. Only whole segments can be deleted. The log begins after the oldest snapshot that
+        its first segment reaches, because a restart must find the same position.
         """
         total = sum(segment.size for segment in segments) + sum(snapshot.size for snapshot in snapshots)
         first = 0

@@ -1,4 +1,4 @@
-"""Unattached: a voter that knows no leader in its epoch, or not where the leader is.
+"""Unattached: a voter that does not know the leader of its epoch, or does not know the leader's address.
 
 It grants its one vote of the epoch to the first candidate whose log is up to date, and waits. When nobody wins, it
 becomes prospective.

@@ -4,8 +4,8 @@ A change is a control batch with the whole new set. It counts from the moment it
 until it is committed, so any two majorities that may decide at the same time have a voter in common. A new leader first
 commits a record of its own epoch. Until then, it may not know whether the last change holds.
 
-The leader refuses a change after which no majority of the new set would be there with the whole log. So a change never
-costs the cluster its majority. It asks a new voter for its versions first, which shows that others can reach it too.
+The leader refuses a change if no majority of the new set would be alive and caught up. So a change never costs the
+cluster its majority. It first asks a new voter for its versions, which shows that the voter is reachable.
 
 A leader that is not in the new set leads until the set is committed, without counting itself. Then it resigns.
 """
@@ -48,7 +48,7 @@ class _Pending:
 
 
 class _Refused(Exception):
-    """The change is not made."""
+    """The change is refused."""
 
     def __init__(self, error: ErrorCode, reason: str) -> None:
         super().__init__(reason)
@@ -148,7 +148,7 @@ class VoterChanges:
         return math.inf if self._pending is None else self._pending.expires
 
     def expire(self, now: float) -> None:
-        """Answers a request whose time is over. The set may be in the log by then, and be committed later."""
+        """Answers a request that has timed out. The new set may already be in the log, and may still be committed."""
         if now >= self.deadline:
             assert self._pending is not None
             what = (
@@ -176,7 +176,7 @@ class VoterChanges:
         return not self._state.is_voter
 
     def close(self) -> None:
-        """This node leads no longer, and does not know what will become of the change."""
+        """This node no longer leads, and does not know whether the change will be committed."""
         if self._pending is not None:
             self._finish(ErrorCode.NOT_LEADER_OR_FOLLOWER, "The leader changed before the new voter set was committed.")
 

@@ -1,12 +1,13 @@
 """The voter set and its history in the log (KIP-853).
 
-A voter is a pair (node id, directory id): a node whose disk was lost comes back with another directory id and is
-another replica, which has no vote until the voter set names it. The voter set is itself part of the log, as control
-records KRAFT_VERSION and KRAFT_VOTERS; the newest one in the log counts from the moment it is appended, committed or
-not, and truncating the log takes it back. `VoterHistory` keeps what is needed for that.
+A voter is a pair (node id, directory id). A node that lost its disk returns with a new directory id, so it is a
+different replica and has no vote until the voter set names it. The voter set is itself part of the log, in the control
+records KRAFT_VERSION and KRAFT_VOTERS. The newest set counts from the moment it is appended, committed or not, and
+truncating the log reverts it. `VoterHistory` keeps the earlier sets for that purpose.
 
-A voter that the newest set leaves out goes on as a voter until this set is known to be committed. It may have the only
-complete log: then nobody else can be elected, and the change cannot be completed without it (Ongaro's thesis, 4.2.2).
+A voter that the newest set leaves out remains a voter until this set is known to be committed. It may have the only
+complete log: then no other voter can be elected, and the change cannot be completed without it (Ongaro's thesis,
+4.2.2).
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ KRAFT_VERSION: Final = 1
 
 @dataclass(frozen=True, slots=True, order=True)
 class ReplicaKey:
-    """A replica: node `id` and `directory_id` (16 bytes, `ZERO_UUID` when the sender did not say)."""
+    """A replica: node `id` and `directory_id` (16 bytes, `ZERO_UUID` when the sender left it out)."""
 
     id: int
     directory_id: bytes = ZERO_UUID
@@ -99,7 +100,7 @@ class VoterSet:
         return len(self.voters) // 2 + 1
 
     def with_voter(self, voter: Voter) -> VoterSet:
-        """This set with `voter` in the place of the one that has its id."""
+        """This set with `voter` replacing the voter with the same id."""
         return VoterSet((*(other for other in self.voters if other.id != voter.id), voter))
 
     def without(self, key: ReplicaKey) -> VoterSet:
@@ -110,7 +111,7 @@ class VoterSet:
 class VoterHistory:
     """The voter sets in the log, each from its offset on.
 
-    `initial` is from the checkpoint that `format` wrote, or from a snapshot that ends behind `offset`.
+    `initial` is from the checkpoint that `format` wrote, or from a snapshot that ends after `offset`.
     """
 
     __slots__ = ("_entries", "_initial")
@@ -134,9 +135,9 @@ class VoterHistory:
         return next((voters for start, voters in reversed(self._entries) if start <= offset), None)
 
     def counts_on(self, key: ReplicaKey, high_watermark: int | None) -> bool:
-        """Whether the newest set has this replica, or an older one while the newer ones may still be taken back.
+        """Whether this replica is in the newest set, or in an older set while the newer ones may still be reverted.
 
-        `high_watermark`: what is known to be committed, None if nothing is.
+        `high_watermark` is None if no record is known to be committed.
         """
         for offset, voters in reversed(self._entries):
             if key in voters:
@@ -160,6 +161,6 @@ class VoterHistory:
             self._entries.append((-1, self._initial))
 
     def start_at(self, offset: int, voters: VoterSet) -> None:
-        """The log begins at `offset`, behind a snapshot that has these voters."""
+        """The log begins at `offset`, after a snapshot that has these voters."""
         self._initial = voters
         self._entries = [(offset - 1, voters)]

@@ -1,8 +1,8 @@
 """Replicated machines: state that changes only by replaying records of a log.
 
-For example, a member joins a consumer group: the machine decides which records this takes, `runtime` appends them to
-the log and replays them, and the member gets its answer when they are committed. Another node that replays the same log
-has the same groups.
+For example, a member joins a consumer group: the machine decides which records to write, `runtime` appends them to the
+log and replays them, and the member gets its answer when they are committed. Another node that replays the same log has
+the same groups.
 
 Pure: there is no I/O, no clock and no randomness. Imports only `barnabas.protocol` and `barnabas.metadata`. The broker
 runs groups and transactions on partitions of internal topics (`broker.shards`). The controller runs its own machine on
@@ -14,5 +14,5 @@ the metadata log, with the same `runtime`.
     patterns        regular expressions of subscriptions, in RE2's syntax
     records         the records of `__consumer_offsets` and `__transaction_state`
     answers         replies and errors that groups and transactions share
-    contact         more time for clients after the broker has stood still
+    contact         more time for clients after the broker has stalled
 """

@@ -21,7 +21,7 @@ class Waiter(Protocol):
         ...
 
     def fail(self, error: WireError) -> None:
-        """The request was not carried out, or nobody knows whether it was."""
+        """The request was not carried out, or its outcome is unknown."""
         ...
 
 

@@ -1,9 +1,9 @@
 """How long a coordinator waits for clients that it could not hear.
 
-A coordinator removes clients that are silent for too long. But if its broker or the whole machine has stood still, the
+A coordinator removes clients that are silent for too long. But if its broker or the whole machine has stalled, the
 silence means nothing: requests that came in time are still unread, and clients that closed their connections are
 looking for the coordinator again. So everything that became due meanwhile is put off until `CONTACT_SECONDS` after the
-broker went on. Living clients make contact by then, and keep what they have. The sessions of all others end.
+broker resumed. Live clients make contact by then and keep their sessions. All other sessions expire.
 
 The active controller does the same with brokers (`controller.heartbeats`).
 """
@@ -19,7 +19,7 @@ _APART_SECONDS: Final = 1.0
 
 
 class Clocks:
-    """Notices that the machine was suspended: the wall clock goes on then, and the monotonic clock does not."""
+    """Notices that the machine was suspended: the wall clock keeps running then, and the monotonic clock does not."""
 
     __slots__ = ("_last",)
 

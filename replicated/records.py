@@ -1,8 +1,8 @@
 """The records of `__consumer_offsets` and `__transaction_state`, as Apache Kafka 4.4 writes and reads them.
 
-A record's key is an int16, the type of the record, and a message; its value is an int16, the version, and a message of
-that version, or there is none: a tombstone. Each topic numbers its types by itself, so each has a codec. The types
-come from the messages' definitions; a type that is not known is from a later release, and skipped.
+A record's key is an int16 record type followed by a message. Its value is an int16 version followed by a message of
+that version, or null for a tombstone. Each topic numbers its own types, so each has its own codec. The types come from
+the message definitions. An unknown type is from a later release, and is skipped.
 
 Each value is written in the version that Kafka 4.4 writes, so that its dump tool and its coordinators can read it. All
 known versions are read. The oldest form of a committed offset (type 0) is read as its successor (type 1).
@@ -45,10 +45,10 @@ class Record:
 
 @dataclass(frozen=True, slots=True)
 class TransactionEnd:
-    """A marker in the log: the producer's transaction ended here, as far as this partition goes.
+    """A marker in the log: the producer's transaction ended here, for this partition.
 
-    `coordinator_epoch` is that of the transaction coordinator which asked for the marker, `transaction_version` the
-    version of the protocol that the transaction followed; it is checked, and not in the log.
+    `coordinator_epoch` is the epoch of the transaction coordinator that asked for the marker. `transaction_version` is
+    the protocol version that the transaction followed. It is checked, but not written to the log.
     """
 
     producer_id: int
@@ -62,7 +62,7 @@ CoordinatorRecord: TypeAlias = Record | TransactionEnd
 
 
 class RecordCodec:
-    """Keys and values of one topic's records, as bytes. `types` gives the messages' name without Key and Value."""
+    """Keys and values of one topic's records, as bytes. `types` gives the message names without Key and Value."""
 
     def __init__(self, types: Mapping[int, str]) -> None:
         self._types: Final = dict(types)
@@ -119,7 +119,7 @@ class RecordCodec:
 def written_version(value: Message) -> int:
     """The version in which Kafka 4.4 writes this value."""
     if value.NAME == "OffsetCommitValue":
-        # Only version 1 can keep an offset for a time of its own, as OffsetCommit v2 to v4 can ask.
+        # Only version 1 can store an offset's own retention time, which OffsetCommit v2 to v4 can ask for.
         return 4 if getattr(value, "expire_timestamp", -1) < 0 else 1
     return _WRITTEN_VERSIONS.get(value.NAME, 0)
 

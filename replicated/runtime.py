@@ -1,7 +1,7 @@
 """Decide, append, replay, reply: how every durable decision is made.
 
 A replicated machine decides without changing anything, and changes by replaying records, without deciding anything.
-This runtime stands between requests, machine and log:
+This runtime sits between requests, machine and log:
 
 - `submit` lets the machine decide. It replays the records, so that the next decision sees them, and appends them to the
   log. The replay comes first: if records cannot be replayed, this node stops, and they never reach the log, where they
@@ -12,10 +12,9 @@ This runtime stands between requests, machine and log:
 
 These rules hold:
 
-- Waiting replies leave in the order of the decisions.
-- No reply leaves before the records that it depends on are committed.
-- The state of the machine is that after the record at `replayed_offset`. Everything up to `committed_offset` is
-  committed.
+- Waiting replies are sent in the order of the decisions.
+- No reply is sent before the records that it depends on are committed.
+- The machine's state includes all records up to `replayed_offset`. Everything up to `committed_offset` is committed.
 
 Any exception in a decision or a replay, other than `WireError`, is a broken invariant. The caller gets it, and resigns
 or stops.
@@ -50,7 +49,7 @@ class Result(Generic[R, T]):
 
 
 class Machine(Protocol[R_contra]):
-    """A replicated state machine, as far as the runtime needs it."""
+    """The part of a replicated state machine that the runtime needs."""
 
     def replay(self, records: Sequence[R_contra], last_offset: int, epoch: int) -> None:
         """Apply these records to the state. The last one has `last_offset`; `epoch` is the leader epoch in which
@@ -59,7 +58,7 @@ class Machine(Protocol[R_contra]):
         ...
 
     def commit(self, offset: int) -> None:
-        """The records up to this offset, which ends a batch, will never be taken back."""
+        """The records up to this offset, which ends a batch, will never be reverted."""
         ...
 
     def revert(self) -> None:
@@ -81,7 +80,7 @@ class Append(Protocol):
 
 
 class Log(Protocol[R_contra]):
-    """The log's end, on its leader."""
+    """The writable end of the log, on its leader."""
 
     def prepare(self, records: Sequence[R_contra], *, atomic: bool) -> Append:
         """Make batches of these records, or a single one if `atomic`.
@@ -201,7 +200,7 @@ class Runtime(Generic[R]):
 
 
 def _batches(records: Sequence[R], ends: Sequence[int]) -> Iterator[tuple[Sequence[R], int]]:
-    """Split the records into batches, each with its last offset. Commits and ways back are always between batches."""
+    """Split the records into batches, each with its last offset. Commits and reverts fall on batch boundaries."""
     first = ends[-1] + 1 - len(records)
     starts = [first, *(end + 1 for end in ends[:-1])]
     for start, end in zip(starts, ends, strict=True):

@@ -1,9 +1,10 @@
 """One partition's log on disk, in Apache Kafka's own files, and the log directories that hold the partitions.
 
-Everything here is synchronous and reaches files only through a `Disk` (`disk.py`), so that a simulation can put another
-one in its place. `log.py` is what raft's metadata log and the broker's partitions are built on; `log_manager.py` keeps
-a node's directories. Appends and cached reads are meant for the event loop; what may wait for a disk (flush, recovery,
-cold reads) for a thread.
+Everything here is synchronous and reaches files only through a `Disk` (`disk.py`), so that a simulation can substitute
+its own. Raft's metadata log and the broker's partitions are built on `log.py`. `log_manager.py` manages a node's
+directories. Appends and cached reads are meant for the event loop. Work that may wait for a disk (flush, recovery, cold
+reads) is meant for a thread.
 
-May be imported by raft's and the broker's shells, controller, server and cli; knows only `protocol`.
+The shells of raft and the broker, the controller, the server and the cli may import this package. It imports only
+`protocol`.
 """

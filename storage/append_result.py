@@ -12,10 +12,10 @@ class AppendResult(NamedTuple):
     last_offset: int
     """first_offset - 1 if nothing was appended."""
     duplicate: bool
-    """Whether the records were in the log already. Then the offsets are those of the first time."""
+    """Whether the records were in the log already. Then the offsets are those of the original append."""
     log_append_time_ms: int
-    """The time for the answer. It is -1 unless the topic stamps records. For a duplicate it is the first batch's
-    largest timestamp.
+    """The timestamp for the response: -1 unless the topic uses log append time. For a duplicate it is the original
+    batch's largest timestamp.
     """
     size: int
     """Bytes appended."""

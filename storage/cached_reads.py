@@ -1,6 +1,6 @@
-"""Reads from files only what is in memory: preadv2 with RWF_NOWAIT.
+"""Reads file data only if it is in the page cache: preadv2 with RWF_NOWAIT.
 
-Python has it as `os.preadv`, unless it was built for old systems, as conda-forge's is. Then the C library is asked.
+Python offers this as `os.preadv`, except in builds for old systems such as conda-forge's. Those call the C library.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ def by_c_library() -> ReadCached | None:
     """On Linux with glibc 2.26 or newer."""
     if sys.platform != "linux":
         return None
-    import ctypes  # most builds of Python do without
+    import ctypes  # most Python builds never need it
 
     class Piece(ctypes.Structure):
         _fields_ = (("base", ctypes.c_void_p), ("size", ctypes.c_size_t))

@@ -27,7 +27,7 @@ class CorruptCheckpoint(Exception):
 
 
 def parse_checkpoint(data: bytes) -> list[list[str]]:
-    """The fields of each entry of a version 0 checkpoint: version, count, a line an entry. Raises CorruptCheckpoint."""
+    """The fields of each entry of a version 0 checkpoint (version, count, entry lines). Raises CorruptCheckpoint."""
     try:
         lines = data.decode("utf-8").splitlines()
         if not lines:
@@ -66,7 +66,7 @@ def format_offsets(offsets: Mapping[TopicPartition, int]) -> bytes:
 
 
 def parse_clean_shutdown(data: bytes) -> int:
-    """The broker epoch in the mark of a clean shutdown, or -1 if there is none."""
+    """The broker epoch in the clean shutdown marker, or -1 if there is none."""
     try:
         content = json.loads(data)
     except ValueError:

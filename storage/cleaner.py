@@ -2,8 +2,8 @@
 
 1. Fill the map with the keys of the dirty part, and the offset of each key's last record. If the map is full, this
    round ends there, and the next one continues.
-2. Write all segments up to that point again, group by group, each group into one segment. Leave out the records for
-   which the map has a later one (`cleaner_filter.py`), and those of aborted transactions (`cleaner_transactions.py`).
+2. Rewrite all segments up to that point, group by group, each group into one segment. Leave out the records for which
+   the map has a later one (`cleaner_filter.py`), and those of aborted transactions (`cleaner_transactions.py`).
 3. Make each new segment durable, and let it replace its group (`swap.py`).
 
 These rules hold:
@@ -13,13 +13,13 @@ These rules hold:
 - For each producer that the log still knows, the header of its last batch stays, and so does its last sequence number.
   The same is true for its last batch before the end of the round, because later ones may still be truncated. (Kafka
   keeps only the last one.)
-- The header of each segment's last batch stays, so that segments join without a gap. This shows recovery that none was
-  lost. (Kafka keeps only the last one of a round.)
+- The header of each segment's last batch stays, so that segments join without a gap. Recovery can then tell that no
+  segment was lost. (Kafka keeps only the last one of a round.)
 - A record is removed only when its successor is durable (`cleaner_plan.py`).
 
 Readers can go on with the old files while they have them open. Meanwhile the log may grow, and lose old segments that
 are not being cleaned. The round ends with `CleaningAborted` if the log loses a segment that is being cleaned, is
-truncated, deleted or given up, or is no longer compacted. New segments that are already in place stay.
+truncated, deleted or abandoned, or is no longer compacted. New segments that are already in place stay.
 
 The caller runs the `steps` of a round. Each takes a millisecond or two in a thread. The code between two steps runs on
 the caller's event loop, which owns the log.
@@ -113,7 +113,7 @@ class _Batches:
 
 
 class Cleaning:
-    """See the module's text. One round on one log at a time."""
+    """One round of cleaning on one log (see the module docstring). A log has at most one round at a time."""
 
     def __init__(self, log: PartitionLog, dirt: Dirt, *, map_bytes: int, now_ms: int) -> None:
         """`dirt` is the result of a new `survey`. The map may take `map_bytes` of memory."""
@@ -150,7 +150,7 @@ class Cleaning:
 
     @property
     def is_stale(self) -> bool:
-        """Whether the log was truncated or given up since. Then the result of a step means nothing."""
+        """Whether the log was truncated or abandoned since. Then the result of a step means nothing."""
         return self._log.generation != self._generation or not self._log.segments
 
     def _go_on(self, group: Sequence[Segment] = ()) -> None:
@@ -228,7 +228,7 @@ class Cleaning:
 
 
 class _Copying:
-    """Writes the remaining records of one group into one segment. For a thread."""
+    """Writes the remaining records of one group into one segment. Runs in a thread."""
 
     __slots__ = ("_filter", "_last_batches", "_made", "_statistics", "_transactions")
 
@@ -262,7 +262,7 @@ class _Copying:
         statistics.written_bytes += self._made.segment.size - before
 
     def _is_last_of_producer(self, batch: RecordBatch) -> bool:
-        """Whether the batch has the last known sequence number of a producer, or if there is none, its epoch."""
+        """Whether the batch holds a producer's last known sequence number or, if the producer has none, its epoch."""
         last = self._last_batches.get(batch.producer_id)
         if last is None or not batch.has_producer_id:
             return False
@@ -277,7 +277,7 @@ _LastBatches = Mapping[int, tuple[Sequence[int], int]]
 
 
 def _last_batches(producers: ProducerStates, latest_offset: int) -> _LastBatches:
-    """`latest_offset`: the last one that is cleaned."""
+    """`latest_offset` is the last offset that is cleaned."""
     found: dict[int, tuple[Sequence[int], int]] = {}
     for state in producers:
         offsets = [batch.last_offset for batch in state.batches]

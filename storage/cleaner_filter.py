@@ -4,7 +4,7 @@ A data batch keeps the records that are the last of their key. Tombstones also s
 records stay, the batch is not changed at all. Otherwise it keeps its base and last offset, codec, producer, sequence,
 epoch and flags, and its remaining records keep their offsets and timestamps.
 
-When a batch with tombstones is cleaned for the first time, it gets a delete horizon: the time from which on they may be
+When a batch with tombstones is cleaned for the first time, it gets a delete horizon: the time after which they may be
 removed. So does a marker whose transaction has no records left. The horizon takes the place of the base timestamp, a
 flag says so, and the records' timestamps are relative to it (KIP-534).
 
@@ -56,7 +56,7 @@ class BatchFilter:
         """Records without a key, which a compacted topic must not have. They were removed."""
 
     def clean(self, batch: RecordBatch, *, discard: bool, keep_empty: bool) -> RecordBatch | None:
-        """The rest of `batch`, or None if nothing is left.
+        """The remainder of `batch`, or None if nothing is left.
 
         `discard`: no reader needs its records, because its transaction was aborted, or because it is a marker whose
         transaction has no records left. `keep_empty`: its header must stay. Raises CorruptRecords.

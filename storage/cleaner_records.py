@@ -1,7 +1,7 @@
 """Reads the parts of a batch's records that the cleaner needs.
 
 The cleaner reads all records of a log, most of them twice, so most of its time is spent here. Varints of one byte, and
-lengths of two, are read in line, and everything else is skipped. See `protocol.record_batch` for the format.
+lengths of two, are read inline, and everything else is skipped. See `protocol.record_batch` for the format.
 """
 
 from __future__ import annotations

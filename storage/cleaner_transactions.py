@@ -5,7 +5,7 @@ transactions shows which records no reader needs. A marker is needed while any b
 it, even an empty one. Without it the transaction would seem to be open. After that the marker stays for another
 `delete.retention.ms`, for consumers that have read some of the records (KIP-98, KIP-534).
 
-Gets all batches of the log from some offset on, in order.
+The caller passes in all batches of the log from some offset on, in order.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from barnabas.storage.transaction_index import AbortedTransaction
 
 
 class CleanedTransactions:
-    """See the module's text."""
+    """Tracks the transactions during one round of cleaning. See the module docstring."""
 
     __slots__ = ("_aborted", "_committed", "_kept", "_next", "_open", "_seen")
 
     def __init__(self, aborted: Iterable[AbortedTransaction]) -> None:
-        """`aborted`: exactly those transactions whose marker comes with the batches or after them."""
+        """`aborted`: exactly the transactions whose marker is among the batches or after them."""
         self._aborted = sorted(aborted, key=lambda each: each.first_offset)
         self._next = 0
         self._open: dict[int, AbortedTransaction] = {}

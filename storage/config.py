@@ -1,6 +1,6 @@
 """The settings of a topic that its logs use, under Kafka's names in snake case.
 
-`metadata.topic_configs` parses the texts of settings.
+`metadata.topic_configs` parses the settings from their text form.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ class LogConfig:
 
     @property
     def max_segment_ms(self) -> int:
-        """How long a segment gets records. This is at most the time after which they must be cleaned (KIP-354)."""
+        """How long a segment stays active. This is never longer than the maximum compaction lag (KIP-354)."""
         if self.compact and self.max_compaction_lag_ms > 0:
             return min(self.max_compaction_lag_ms, self.segment_ms)
         return self.segment_ms
@@ -83,7 +83,7 @@ class LogConfig:
 
     @property
     def schema_rules(self) -> tuple[SchemaRule, ...]:
-        """Empty if nobody looks for schemas in the topic's records."""
+        """Empty if the topic's records are not checked for schemas."""
         rules = (
             (self.confluent_key_schema_validation, SchemaRule("key", self.confluent_key_subject_name_strategy)),
             (self.confluent_value_schema_validation, SchemaRule("value", self.confluent_value_subject_name_strategy)),

@@ -1,12 +1,12 @@
 """Work of a log that may block on the disk. Each piece has a `run()`, which is called in a thread.
 
-    flush = log.prepare_flush()    on the loop: what is to be synced, and up to which offset; None if nothing is
-    flush.run()                    in a thread, if the loop is not to wait
+    flush = log.prepare_flush()    on the loop: the files to sync, and up to which offset; or None
+    flush.run()                    in a thread, unless the loop may block
     log.complete_flush(flush)      on the loop: the recovery point moves
 
 A log has one flush at a time. If `run` fails, the state of the files is unknown, and the directory must go offline. If
-a log is given up meanwhile, it may lose its folder, and another log may get the name. `abandon` keeps the flush away
-from that.
+a log is abandoned meanwhile, it may lose its folder, and another log may get the name. `abandon` keeps the flush away
+from that folder.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class Flush:
         self._disk = disk
         self._directory = directory
         self.offset = offset
-        """Once `run` has ended, the log is durable up to here, exclusive."""
+        """Once `run` has returned, the log is durable up to here, exclusive."""
         self.generation = generation
         """How often the log was truncated before. If it is truncated meanwhile, the flush does not count."""
         self.files: list[File] = []
@@ -54,7 +54,7 @@ class Flush:
         self.paths: list[str] = []
         """Files that were written and closed, but are not durable yet. Some may be deleted already."""
         self.epochs: tuple[str, bytes] | None = None
-        """Path and content of the epoch checkpoint, if it is behind."""
+        """Path and content of the epoch checkpoint, if it is out of date."""
         self.new_files = False
         """Whether files were created since the last flush, so that their names must be synced too."""
         self.new_folder = False
@@ -89,7 +89,7 @@ class Flush:
             self._disk.fsync_directory()
 
     def abandon(self) -> None:
-        """The log was given up: do not touch its folder any more. Waits for the current operation there."""
+        """The log was abandoned: stop touching its folder. Waits for the current operation in that folder."""
         with self._by_name:
             self._abandoned = True
 
@@ -107,7 +107,7 @@ class Removal:
     def __init__(
         self, disk: Disk, *, files: Iterable[str] = (), folders: Iterable[str] = (), is_durable: bool = True
     ) -> None:
-        """`is_durable`: whether the folders would have these names after a crash too. If not, that comes first."""
+        """`is_durable`: whether the folders' new names would survive a crash. If not, `run` syncs the names first."""
         self.disk = disk
         self._is_durable = is_durable
         self.files = list(files)

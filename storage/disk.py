@@ -1,13 +1,12 @@
 """The only access to files: a `Disk` is one log directory, and every path is relative to it.
 
-`RealDisk` (`real_disk.py`) is the operating system's. The simulation and the tests have others, which lose what was not
-synced, or fail. What a `Disk` promises, and the rest of storage builds on:
+`RealDisk` (`real_disk.py`) uses the operating system. The simulation and the tests have other disks, which fail or lose
+unsynced data. The rest of storage relies on these promises of a `Disk`:
 
-- a write is there for every later read at once, but survives a crash of the machine only after `fdatasync` of the file;
-  a file's being created, renamed or removed only after `fsync_directory` of the folder that it is in;
-- `write_file` replaces a file whole: after a crash it is the old one or the new one;
-- a `File` stays readable while somebody holds it, also after its name was removed. It closes when the last reference
-  goes.
+- A write is visible to later reads at once, but survives a machine crash only after `fdatasync` of the file.
+- Creating, renaming or removing a file survives a machine crash only after `fsync_directory` of its folder.
+- `write_file` replaces a file atomically: after a crash it has either the old or the new content.
+- A `File` stays readable while it is referenced, even after its name is removed. It closes with the last reference.
 
 Every failure is a `StorageError` that says which directory and which path.
 """
@@ -27,7 +26,7 @@ _posix_fadvise = getattr(os, "posix_fadvise", None)
 Buffer: TypeAlias = bytes | bytearray | memoryview
 
 _PIECE: Final = 64 * 1024
-"""Systems read ahead, and forget, at least about so much of a file at once."""
+"""Operating systems read ahead and evict file data in pieces of roughly this size or more."""
 NO_DESCRIPTOR: Final = (errno.EMFILE, errno.ENFILE)
 SHORTAGES: Final = (*NO_DESCRIPTOR, errno.ENOMEM, errno.ENOBUFS)
 
@@ -108,7 +107,7 @@ class Disk(Protocol):
 
     @property
     def directory(self) -> str:
-        """The directory's own absolute path, as people know it."""
+        """The directory's absolute path, as shown to users."""
         ...
 
     def open(self, path: str, *, create: bool = False) -> File: ...
@@ -116,8 +115,8 @@ class Disk(Protocol):
     def scan(self, path: str = "") -> list[Entry]:
         """The entries of a folder, sorted by name. "" is the log directory itself. Empty if there is no such folder.
 
-        Entries that cannot be examined are included, with their `problem`, so that nobody mistakes them for missing
-        ones.
+        Entries that cannot be examined are included, with their `problem`, so that they are not mistaken for missing
+        entries.
         """
         ...
 
@@ -126,7 +125,7 @@ class Disk(Protocol):
         ...
 
     def make_directory(self, path: str) -> None:
-        """Create a folder, with those above it. Has no effect if it exists."""
+        """Create a folder, with its parents. Has no effect if it exists."""
         ...
 
     def rename(self, path: str, new_path: str) -> None: ...
@@ -146,7 +145,7 @@ class Disk(Protocol):
         ...
 
     def write_file(self, path: str, data: Buffer, *, sync: bool = True) -> None:
-        """Replace the file whole: written beside it, synced, renamed, the folder synced (the syncs only if `sync`)."""
+        """Replace the file atomically: write a temporary file, sync, rename, sync the folder. Syncs only if `sync`."""
         ...
 
     def sync(self) -> None:
@@ -176,20 +175,20 @@ class LogSlice(FileSlice):
         return self.file.try_read(self.offset, self.size)
 
     def try_read_new(self) -> memoryview | None:
-        """Like `try_read`, for what was written a moment ago. Where the system cannot tell, it is taken for cached."""
+        """Like `try_read`, for data that was just written. If the system cannot tell, the data counts as cached."""
         return self.read() if cached_reads.read_cached is None else self.try_read()
 
     def is_cached(self) -> bool:
-        """Whether the bytes can be sent without waiting for the disk. Looks at one byte in each piece."""
+        """Whether the bytes can be sent without waiting for the disk. Checks one byte in each piece."""
         end = self.offset + self.size
         return all(
             self.file.try_read(position, 1) is not None for position in (*range(self.offset, end, _PIECE), end - 1)
         )
 
     def read(self) -> memoryview:
-        """The bytes. Waits for the disk if needed, so it is for a thread. Fewer if the log was truncated meanwhile.
+        """Read the bytes, or fewer if the log was truncated meanwhile. May wait for the disk, so call it in a thread.
 
-        Has the system read as much again, because whoever wants old records usually wants the next ones too.
+        Also asks the system to read ahead by the same amount, because a reader of old records usually wants more.
         """
         data = self.file.read(self.offset, self.size)
         if _posix_fadvise is not None and self.file.fd >= 0:
@@ -198,9 +197,9 @@ class LogSlice(FileSlice):
 
 
 def forget_cached(file: File) -> None:
-    """Have the next reads of this file come from the disk.
+    """Make the next reads of this file come from the disk.
 
-    After a failed write, the system may go on showing from its memory what never reached the disk.
+    After a failed write, the page cache may still hold data that never reached the disk.
     """
     if _posix_fadvise is not None and file.fd >= 0:
         _posix_fadvise(file.fd, 0, 0, os.POSIX_FADV_DONTNEED)

@@ -1,11 +1,11 @@
 """The names of folders in a log directory, as in Apache Kafka.
 
     orders-0                                          a partition's log
-    orders-0.5b1f...-delete                           it was decided that it goes; a start removes what is left
-    orders-0.5b1f...-stray                            a log that the metadata do not know: set aside, for people
-    orders-0.5b1f...-future                           a copy of a log on its way into this directory
+    orders-0.5b1f...-delete                           marked for deletion; any remains are removed at startup
+    orders-0.5b1f...-stray                            a log that is not in the metadata: set aside for the operator
+    orders-0.5b1f...-future                           a copy of a log that is moving into this directory
 
-All other folders belong to somebody else. A name counts as Kafka's only if Kafka would write it in exactly this way.
+All other folders are not the broker's. A name counts as Kafka's only if Kafka would write it in exactly this way.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def mark_of(folder: str) -> tuple[str, str] | None:
 def marked(folder: str, number: int, mark: str) -> str:
     """The name of a partition's folder with a mark; `number`, of 16 bytes, makes it unique.
 
-    A topic's name that is too long for it is cut.
+    A topic name that is too long is shortened.
     """
     topic, dash, partition = folder.rpartition("-")
     rest = f"{dash}{partition}.{number:032x}{mark}"

@@ -1,18 +1,18 @@
-"""A log on its way into another log directory: a copy that catches up, and then takes the log's place.
+"""Moves a log to another log directory: a copy catches up, and then replaces the log.
 
-    a/orders-0                 where the log is, and is written to
+    a/orders-0                 the log, which still takes writes
     b/orders-0.5b1f...-future  the copy, in the other directory
 
-The last step has three parts, and only the second one keeps the event loop from other work:
+The last step has three parts, and only the second one blocks the event loop:
 
     last = future.prepare(now_ms)   the copy has everything; on the loop
     last.run()                      syncs the copy, its checkpoints, and a note in the old folder; in a thread
-    future.change_over(last)        copies what has come since, and gives the copy the log's name; on the loop
+    future.change_over(last)        copies newer records, and gives the copy the log's name; on the loop
 
-From then on the log is in b. Its new name becomes durable (`sync_name`, in a thread), and only then the old folder is
+From then on the log is in b. Its new name becomes durable (`sync_name`, in a thread), and only then is the old folder
 marked as deleted (`leave`). If a crash leaves both folders, the note says which of them is the log (`moved_logs.py`).
 
-While the last step runs, nobody else may flush the log. So everything that was promised to be durable is in the copy.
+While the last step runs, nothing else may flush the log. So everything that was promised to be durable is in the copy.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from barnabas.storage.recovery import open_log
 
 
 class LastStep:
-    """The syncs that must end before the copy takes the log's place. `run` is for a thread."""
+    """The syncs that must finish before the copy takes the log's place. `run` runs in a thread."""
 
     __slots__ = ("_checkpoint", "copied", "left")
 
@@ -40,7 +40,7 @@ class LastStep:
         self.copied: Final = copied
         """The copy's flush. None if all of it is durable."""
         self.left: Final = left
-        """That of the log where it still is, with the note."""
+        """The flush of the log in its old directory, including the note."""
         self._checkpoint = checkpoint
 
     def run(self) -> None:
@@ -53,7 +53,7 @@ class LastStep:
 
 
 class FutureLog:
-    """See the module. `create` and `append` are for a thread too, one at a time."""
+    """See the module docstring. `create` and `append` also run in a thread, one at a time."""
 
     def __init__(self, logs: LogManager, log: PartitionLog, target: LogDirectory) -> None:
         self.target: Final = target
@@ -83,7 +83,7 @@ class FutureLog:
 
     @property
     def is_stale(self) -> bool:
-        """Whether the log was cut since, so that the copy may have what it has not."""
+        """Whether the log was truncated since, so that the copy may have records that the log no longer has."""
         return self._log.generation != self._generation
 
     @property
@@ -103,13 +103,13 @@ class FutureLog:
         return self._log.locate(offset, most_bytes, self._log.log_end_offset)
 
     def append(self, records: LogSlice, now_ms: int) -> None:
-        """Copy them. Raises StorageError, and CorruptRecords where the log is damaged."""
+        """Copy the records. Raises StorageError, and CorruptRecords if the log is damaged."""
         self.copy.append_as_follower(records.read(), now_ms)
         if (begin_writing := self.copy.active.take_unwritten()) is not None:
             begin_writing()
 
     def catch_up(self, most_bytes: int, now_ms: int) -> bool:
-        """Copy all that is left, if that is not more and is in memory. Returns whether the copy has everything.
+        """Copy the rest if it is cached and at most `most_bytes`. Returns whether the copy has everything.
 
         Raises like `append`.
         """
@@ -127,7 +127,7 @@ class FutureLog:
     def prepare(self) -> LastStep:
         """The copy has everything. Begin the last step. Raises StorageError."""
         log, copy = self._log, self.copy
-        if copy.snapshots.take(log.producers):  # it knows of records that are deleted, too
+        if copy.snapshots.take(log.producers):  # also covers records that were deleted
             copy.sync_with_next_flush(copy.snapshots.path(log.producers.end_offset))
         copy.epochs = LeaderEpochs.from_file(log.epochs.to_file())
         copy.epochs.dirty = True
@@ -141,7 +141,7 @@ class FutureLog:
         return LastStep(copied, checkpoint, left)
 
     def prepared(self, last: LastStep, now_ms: int) -> None:
-        """`last.run()` has ended."""
+        """`last.run()` has finished."""
         if last.copied is not None:
             self.copy.complete_flush(last.copied, now_ms)
         self._log.complete_flush(last.left, now_ms)
@@ -149,8 +149,8 @@ class FutureLog:
     def change_over(self) -> Removal | None:
         """The copy has everything again, and becomes the log. Nothing is synced here.
 
-        Returns the removal of what it has from before the log's start. None if the log's start has moved since
-        `prepare`, which must be repeated. Raises StorageError; the log is where it was then.
+        Returns the removal of the copy's data from before the log's start. Returns None if the log's start has moved
+        since `prepare`, which must then be repeated. After a StorageError the log is still in its old directory.
         """
         log = self._log
         if not self._logs.is_announced(log, self.target):

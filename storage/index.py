@@ -1,11 +1,11 @@
 """A segment's two indexes, in Kafka's formats: from an offset to a position in the log, and from a time to an offset.
 
-`.index`      int32 offset - base offset | int32 position          the batch that ends in this offset starts there
+`.index`      int32 offset - base offset | int32 position          the batch that ends at this offset starts there
 `.timeindex`  int64 timestamp | int32 offset - base offset         up to this offset, no record is later than that
 
-Kept true: entries grow strictly, in both columns. Both are mere hints to speed up a search: an entry that is not
-written yet waits in memory until the log is flushed, rolled or closed, a missing or damaged file is rebuilt from the
-log, and whoever looks a position up checks the batch that he finds there. The files are opened at their first use only.
+Entries grow strictly in both columns. Both indexes are only hints that speed up a search. A new entry waits in memory
+until the log is flushed, rolled or closed. A missing or damaged file is rebuilt from the log. Every lookup checks the
+batch at the position it finds. The files are opened on first use.
 """
 
 from __future__ import annotations
@@ -94,7 +94,7 @@ class FileIndex:
         self._whole = True
 
     def write(self) -> None:
-        """Write the entries in memory to the file. It need not be durable then."""
+        """Write the entries in memory to the file. Does not sync it."""
         if self._pending:
             self._open().pwritev((self._pending,), self._written * self.ENTRY.size)
             self._written += len(self._pending) // self.ENTRY.size
@@ -143,7 +143,7 @@ class OffsetIndex(FileIndex):
         return len(self) >= max_bytes // self.ENTRY.size
 
     def append(self, last_offset: int, position: int) -> None:
-        """The batch that ends in `last_offset` starts at `position`."""
+        """The batch that ends at `last_offset` starts at `position`."""
         if last_offset > self.last_offset:
             self._pending += self.ENTRY.pack(last_offset - self.base_offset, position)
             self.last_offset = last_offset
@@ -199,7 +199,7 @@ class TimeIndex(FileIndex):
         """The timestamp in the newest entry. Only kept while the segment is written to."""
 
     def is_full(self, max_bytes: int) -> bool:
-        """Whether there is only room for the last entry, which completes the index with the segment."""
+        """Whether there is room only for the final entry, which is added when the segment is complete."""
         return len(self) >= max_bytes // self.ENTRY.size - 1
 
     def append(self, timestamp: int, offset: int) -> None:

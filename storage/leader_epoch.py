@@ -1,4 +1,4 @@
-"""The start offset of each leader epoch. Followers cut their logs by it, and consumers notice truncation by it.
+"""The start offset of each leader epoch. Followers use it to truncate their logs, and consumers to detect truncation.
 
 Epochs and start offsets both grow from entry to entry. The file `leader-epoch-checkpoint` (version 0, the number of
 entries, then lines of `epoch start_offset`) may be older than the log. It is written before the recovery point passes
@@ -97,7 +97,7 @@ class LeaderEpochs:
         self._starts.clear()
 
     def end_offset_for(self, epoch: int, log_end_offset: int) -> tuple[int, int]:
-        """The largest known epoch up to `epoch`, and its end offset. (-1, -1) if there is no answer."""
+        """The largest known epoch up to `epoch`, and its end offset. (-1, -1) if it is unknown."""
         if epoch == UNDEFINED_EPOCH or not self._epochs:
             return UNDEFINED_EPOCH, UNDEFINED_OFFSET
         if epoch == self._epochs[-1]:

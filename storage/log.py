@@ -1,15 +1,15 @@
-"""One partition's log: batches in segments, what a leader and a follower append, what a fetch reads.
+"""One partition's log: batches in segments, appended by a leader or a follower and read by fetches.
 
-Kept true:
-- offsets grow from batch to batch; `log_start_offset <= log_end_offset`; a batch is in the file before the end offset,
-  the indexes, the epochs and the producers' state know of it;
-- up to `recovery_point` everything is durable; beyond it a crash may lose or tear what was written, and recovery
-  (`recovery.py`) reads on from there;
-- a reader's `LogSlice` holds the file itself: it may outlive the segment.
+Invariants:
+- Offsets grow from batch to batch, and `log_start_offset <= log_end_offset`.
+- A batch is in the file before the end offset, the indexes, the epochs and the producer state reflect it.
+- Everything up to `recovery_point` is durable. A crash may lose or tear later writes, so recovery (`recovery.py`)
+  starts reading there.
+- A reader's `LogSlice` holds the file itself, so it may outlive the segment.
 
-Everything is called from one thread, the event loop's, but for `LogSlice.read` and `Flush.run`. After a StorageError
-the log is as it was before the call; the shell takes the log directory offline. What is to be durable when, who may
-read up to where, and what the records of a client's batch must look like, are not the log's affair.
+Everything except `LogSlice.read` and `Flush.run` is called on the event loop's thread. After a StorageError the log is
+as it was before the call, and the shell takes the log directory offline. The caller decides when to flush, how far each
+reader may read, and whether a client's records are valid.
 """
 
 from __future__ import annotations
@@ -97,7 +97,7 @@ class PartitionLog:
         self.producers = producers
         self.snapshots = snapshots
         self.log_start_offset = log_start_offset
-        """The first offset that readers can have."""
+        """The first offset that readers can fetch."""
         self.log_end_offset = log_end_offset
         """The offset of the next record."""
         self.recovery_point = recovery_point
@@ -106,7 +106,7 @@ class PartitionLog:
         self.generation = 0
         """The number of truncations."""
         self.recovery_notes: list[str] = []
-        """The repairs that were made when the log was opened, for people."""
+        """Descriptions of the repairs that were made when the log was opened."""
         self.on_rewind: Callable[[], None] | None = None
         """Called when the recovery point or the log's start went back, because checkpoints may have higher values."""
 
@@ -222,7 +222,7 @@ class PartitionLog:
         try:
             file.pwritev((data,), segment.size)
         except StorageError:
-            # The rest of a torn batch must not stay behind a shorter batch that is later written over its beginning.
+            # The rest of a torn batch must not remain after a shorter batch that is later written over its beginning.
             with suppress(StorageError):
                 file.truncate(segment.size)
             raise
@@ -240,8 +240,8 @@ class PartitionLog:
     def roll(self, now_ms: int, base_offset: int | None = None) -> None:
         """Begin a new segment at the end offset.
 
-        Segments join without a gap, even if the offsets have one, so that recovery can tell that none was lost. If a
-        gap is too large for the indexes, the segment must begin after it, at `base_offset`.
+        Segments join without a gap, even if the offsets have one, so that recovery can tell that no segment was lost.
+        If a gap is too large for the indexes, the segment must begin after it, at `base_offset`.
         """
         base, active = self.log_end_offset if base_offset is None else base_offset, self._segments[-1]
         if not active.size and active.base_offset == base:
@@ -253,7 +253,7 @@ class PartitionLog:
                 self._unsynced.append(self.snapshots.path(base))
             active.seal()
         except StorageError:
-            # Batches that continue in the old segment must not be cut off where the new one would have begun.
+            # If the old segment gets more batches, they must not be cut off where the new segment would have begun.
             with suppress(StorageError):
                 segment.remove()
             raise
@@ -305,7 +305,7 @@ class PartitionLog:
         return self._segments.read_batches(offset, self.log_end_offset if end_offset is None else end_offset)
 
     def end_offset_for_epoch(self, epoch: int) -> tuple[int, int]:
-        """The largest known epoch up to `epoch`, and its end offset. (-1, -1) if there is no answer."""
+        """The largest known epoch up to `epoch`, and its end offset. (-1, -1) if it is unknown."""
         return self.epochs.end_offset_for(epoch, self.log_end_offset)
 
     # Durability
@@ -349,7 +349,7 @@ class PartitionLog:
         return flush
 
     def complete_flush(self, flush: Flush, now_ms: int) -> None:
-        """`flush.run()` has ended."""
+        """`flush.run()` has finished."""
         self._flush = None
         self.last_flush_ms = now_ms
         if flush.generation == self.generation:
@@ -368,8 +368,8 @@ class PartitionLog:
         """Remove every batch that reaches `offset` or beyond. Returns the new end offset, where the last remaining
         batch ends.
 
-        It is below `offset` if a batch contained that, so a follower fetches the batch again. It may also be below
-        after a gap.
+        The new end is below `offset` if `offset` was inside a batch, which a follower then fetches again. A gap in the
+        offsets can also put it below `offset`.
         """
         if offset >= self.log_end_offset:
             self.epochs.truncate_from_end(self.log_end_offset)
@@ -385,7 +385,7 @@ class PartitionLog:
         self.log_start_offset = min(self.log_start_offset, end_offset)
         self.snapshots.remove_after(end_offset)
         self.producers = load_producers(self.snapshots, self._segments, end_offset, self.recovery_notes)
-        # The truncation is durable before new data is written there. Otherwise old batches could come back behind new
+        # The truncation is durable before new data is written there. Otherwise old batches could come back after new
         # ones.
         active.sync()
         self._rewound()
@@ -455,11 +455,11 @@ class PartitionLog:
         return self.advance_log_start(start_offset)
 
     def replace_segments(self, old: Sequence[Segment], new: Segment) -> None:
-        """`new` has replaced the neighbouring segments `old`. Current readers of those may go on."""
+        """`new` has replaced the neighbouring segments `old`. Readers of the old segments can continue."""
         self._segments.replace(old, new)
         self.snapshots.remove_except(segment.base_offset for segment in self._segments)
 
-    # Ending
+    # Closing
 
     def sync_with_next_flush(self, path: str) -> None:
         """The file at `path` in the log's folder was written, and is not durable yet."""
@@ -496,7 +496,7 @@ class PartitionLog:
         return self.prepare_flush()
 
     def take_back(self, flush: Flush) -> None:
-        """It is unknown how far the current or failed flush came, so all of it must be repeated."""
+        """The current or failed flush may have stopped anywhere, so all of it must be repeated."""
         self._flush = None
         for segment in self._segments[self._segments.number_of(self.recovery_point) :]:
             segment.unsync()
@@ -511,5 +511,5 @@ class PartitionLog:
         """
         if self._flush is not None:
             self._flush.abandon()
-            self._flush = None  # it has files open, and somebody may refer to this log for long
+            self._flush = None  # it holds open files, and this log may stay referenced for a long time
         self._segments.clear()

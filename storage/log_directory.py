@@ -1,12 +1,12 @@
-"""One log directory: its owner, its mark of a clean shutdown, its checkpoints, and whether it still works.
+"""One log directory: its owner, its clean shutdown marker, its checkpoints, and whether it still works.
 
     meta.properties      cluster, node and directory id; written by `barnabas format` only
     .lock                held while a process uses the directory
-    .kafka_cleanshutdown only while nobody does, and only after a clean shutdown
+    .kafka_cleanshutdown exists only after a clean shutdown, until the directory is used again
     *-offset-checkpoint  one offset for each partition
 
-Kept true: the mark of a clean shutdown is made durable after everything else is, and is gone, durably, before anything
-is written again.
+The clean shutdown marker becomes durable only after everything else is. It is durably removed before anything is
+written again.
 """
 
 from __future__ import annotations
@@ -38,11 +38,11 @@ METADATA_TOPIC = "__cluster_metadata"
 
 
 class WrongDirectory(Exception):
-    """The directory is not formatted, or is another cluster's or node's; the text says what to do."""
+    """The directory is not formatted, or belongs to another cluster or node. The message says what to do."""
 
 
 class LogDirectory:
-    """One log directory of a node. After a StorageError it is offline, for good, with the reason kept.
+    """One log directory of a node. After a StorageError it stays offline for good, and keeps the reason.
 
     If the disk works again, a new object takes its place (`returned_directory.py`).
     """
@@ -56,15 +56,15 @@ class LogDirectory:
         self.offline: str | None = None
         """Why the directory is not used any more."""
         self.cordoned = False
-        """Whether new replicas are to go elsewhere (`cordoned.log.dirs`)."""
+        """Whether new replicas must go elsewhere (`cordoned.log.dirs`)."""
         self.clean = False
-        """Whether the process that used it last closed it."""
+        """Whether the last process that used it shut down cleanly."""
         self.previous_broker_epoch = -1
-        """Of the process that closed it cleanly."""
+        """The broker epoch of the process that closed it cleanly."""
         self.logs = 0
         """How many logs it holds."""
         self.notes: list[str] = []
-        """The damage that was found, for people."""
+        """Descriptions of the damage that was found."""
         self.recovery_points: dict[TopicPartition, int] = {}
         self.log_start_offsets: dict[TopicPartition, int] = {}
         self.high_watermarks: dict[TopicPartition, int] = {}
@@ -72,7 +72,7 @@ class LogDirectory:
         """The offsets of the checkpoints when the directory was opened."""
         self._lock: Lock | None = None
         self.rewinds = 0
-        """How often a log went back or away: what was gathered before, to be written down, is too late then."""
+        """How often a log was rewound or removed. Checkpoint offsets collected before that are stale."""
         self._writing = ThreadLock()
         self._written: dict[str, Mapping[TopicPartition, int]] = {}
 
@@ -80,10 +80,11 @@ class LogDirectory:
         return f"LogDirectory({self.path}, {self.offline or 'online'})"
 
     def open(self, cluster_id: str | None, node_id: int, *, directory_id: bytes = ZERO_UUID) -> None:
-        """Take the directory for this process and read what it says of itself; `cluster_id` None takes any, and so does
-        `directory_id` ZERO_UUID.
+        """Lock the directory for this process, and read its identity and state.
 
-        Raises DirectoryLocked and WrongDirectory; a disk that fails only takes the directory offline.
+        A `cluster_id` of None matches any cluster, and a `directory_id` of ZERO_UUID matches any directory.
+
+        Raises DirectoryLocked and WrongDirectory. A failing disk only takes the directory offline.
         """
         try:
             self._check_owner(cluster_id, node_id)
@@ -116,7 +117,7 @@ class LogDirectory:
         self.cleaner_offsets = self._read_offsets(CLEANER_OFFSETS)
 
     def _read_offsets(self, name: str) -> dict[TopicPartition, int]:
-        """A damaged file counts as an empty one: more is recovered than need be, nothing is lost."""
+        """A damaged file counts as empty. Recovery then reads more than necessary, but nothing is lost."""
         data = self.disk.read_file(name)
         if data is None:
             return {}
@@ -142,9 +143,9 @@ class LogDirectory:
             self.offline = str(reason)
 
     def partition_folders(self) -> list[tuple[str, str, int]]:
-        """(folder, topic, partition) of each log in the directory, but not of the metadata's.
+        """(folder, topic, partition) of each log in the directory, except the metadata log.
 
-        One that cannot be looked at is among them: it may be a log.
+        Folders that cannot be examined are included, because they may be logs.
         """
         found = []
         for entry in self.disk.scan():
@@ -163,7 +164,7 @@ class LogDirectory:
         return [name for name, mark in found if mark is not None and mark[1] in marks]
 
     def mark(self, folder: str, topic_id: bytes, mark: str, *, sync: bool = True) -> str:
-        """Give a partition's folder a name, durably (if `sync`), under which it is a log no more; that name.
+        """Rename a partition's folder so that it no longer counts as a log, durably if `sync`. Returns the new name.
 
         Raises StorageError.
         """
@@ -182,9 +183,9 @@ class LogDirectory:
         self.disk.fsync_directory()
 
     def write_offsets(self, name: str, offsets: Mapping[TopicPartition, int], *, as_of: int | None = None) -> None:
-        """Replace a checkpoint, durably, unless it says the same already. May be called from any thread.
+        """Replace a checkpoint, durably, unless it is unchanged. May be called from any thread.
 
-        `as_of`: the `rewinds` when the offsets were gathered; nothing is written if there were more since.
+        `as_of` is the value of `rewinds` when the offsets were collected. Nothing is written if it has grown since.
         """
         with self._writing:
             if self._written.get(name) != offsets and as_of in (None, self.rewinds):
@@ -192,32 +193,32 @@ class LogDirectory:
                 self._written[name] = dict(offsets)
 
     def expect(self, key: TopicPartition, recovery_point: int, log_start_offset: int) -> None:
-        """The next start may find a log here. This is what the checkpoints are to say of it until it is added."""
+        """The next start may find a log here. Until the log is added, the checkpoints get these offsets for it."""
         self.recovery_points[key], self.log_start_offsets[key] = recovery_point, log_start_offset
         for offsets in (self.high_watermarks, self.cleaner_offsets):
             offsets.pop(key, None)
 
     def is_expected(self, key: TopicPartition) -> bool:
-        """Whether the checkpoints say this of the log, durably."""
+        """Whether the checkpoints durably have these offsets for the log."""
         return all(
             self._written.get(name, {}).get(key) == offsets[key]
             for name, offsets in ((RECOVERY_POINTS, self.recovery_points), (LOG_START_OFFSETS, self.log_start_offsets))
         )
 
     def is_written(self, name: str, key: TopicPartition, offset: int) -> bool:
-        """Whether a checkpoint says at least this of a log, durably."""
+        """Whether a checkpoint durably has at least this offset for a log."""
         return self._written.get(name, {}).get(key, 0) >= offset
 
     def lower_high_watermark(self, key: TopicPartition, offset: int) -> None:
-        """A log was cut at `offset`: the checkpoint must not call committed what is written there from now on."""
+        """A log was truncated at `offset`. The checkpoint must not mark new records from there on as committed."""
         written = self._written.get(HIGH_WATERMARKS, {})
         if written.get(key, 0) > offset:
             self.write_offsets(HIGH_WATERMARKS, {**written, key: offset})
 
     def forget(self, key: TopicPartition, is_here: Callable[[TopicPartition], bool]) -> None:
-        """A log is to be made: no checkpoint may say anything of an earlier one of its name.
+        """A log is about to be created. No checkpoint may keep an entry for an earlier log of the same name.
 
-        Where one does, it loses everything that it says of logs which are not here any more.
+        A checkpoint with such an entry loses its entries for all logs that are no longer here.
         """
         for name in (RECOVERY_POINTS, LOG_START_OFFSETS, HIGH_WATERMARKS, CLEANER_OFFSETS):
             written = self._written.get(name, {})
@@ -225,7 +226,9 @@ class LogDirectory:
                 self.write_offsets(name, {other: offset for other, offset in written.items() if is_here(other)})
 
     def close(self, broker_epoch: int | None) -> None:
-        """Let the directory go; with a broker epoch as after a clean shutdown: all else must be durable by then."""
+        """Unlock the directory. With a broker epoch, mark the shutdown as clean: everything else must be durable by
+        then.
+        """
         try:
             if broker_epoch is not None and self.offline is None:
                 self.disk.write_file(CLEAN_SHUTDOWN, format_clean_shutdown(broker_epoch))
@@ -237,7 +240,7 @@ class LogDirectory:
 
 
 def format_directory(disk: Disk, cluster_id: str, node_id: int, directory_id: bytes) -> None:
-    """Make the directory that of a node. Raises WrongDirectory if it is one already, of whomever."""
+    """Format the directory for a node. Raises WrongDirectory if it is already formatted for any node."""
     if disk.read_file(META_PROPERTIES) is not None:
         raise WrongDirectory(f"{disk.directory} is formatted already: it has a {META_PROPERTIES}")
     disk.make_directory("")

@@ -1,7 +1,6 @@
 """Checks whether a folder holds a log that this broker should have, and opens it.
 
-Opening a log repairs it, and a repaired log is no longer what it was. So the owner of a folder is found without opening
-the log.
+Opening a log repairs it, which may change its files. So the owner of a folder is determined without opening the log.
 """
 
 from __future__ import annotations

@@ -45,7 +45,7 @@ class LogManager:
         self._unloaded: dict[TopicPartition, LogDirectory] = {}
         """Logs that are not added yet. Their entries in the checkpoints stay."""
         self._left: dict[TopicPartition, LogDirectory] = {}
-        """Where logs were that have moved. Their old folders may still count after a crash."""
+        """The old directories of logs that have moved. Their old folders may still count after a crash."""
         self._preferred: dict[TopicPartition, LogDirectory] = {}
         self._cleaned: dict[TopicPartition, int] = {}
         """The offsets up to which logs were cleaned."""
@@ -124,7 +124,7 @@ class LogManager:
         """The logs to open in a directory that works again. `folders` are its `partition_folders`."""
         loads = _loads(directory, folders, config_of, now_ms)
         for load in loads:
-            if (load.topic, load.partition) not in self._logs:  # else there may be a newer one in another directory
+            if (load.topic, load.partition) not in self._logs:  # else another directory may have a newer log
                 self._unloaded[load.topic, load.partition] = directory
         return loads
 
@@ -151,7 +151,7 @@ class LogManager:
             self._checkpoint_directory(load.directory)
 
     def leave(self, load: LogLoad) -> None:
-        """This load is not to be added. Its folder is left as it is."""
+        """Skip this load, and leave its folder as it is."""
         if self._unloaded.get((load.topic, load.partition)) is load.directory:
             del self._unloaded[load.topic, load.partition]
 
@@ -159,7 +159,7 @@ class LogManager:
         self, wanted: Callable[[str, int], bytes | None], directories: Sequence[LogDirectory]
     ) -> list[tuple[LogDirectory, str, str]]:
         """Find logs that were set aside and are `wanted` again, for `take_back`. Call it after all logs are added, in a
-        thread. `directories`: all of the broker.
+        thread. `directories` are all of the broker's log directories.
 
         Finds none while a directory is offline, because that may have the same log. Raises StorageError.
         """
@@ -236,11 +236,11 @@ class LogManager:
         is_left = self._left.get(key) is directory
         if is_left:
             del self._left[key]
-        self._unloaded.pop(key, None)  # an earlier log of this name may have been on its way here
+        self._unloaded.pop(key, None)  # an earlier log of this name may have been moving here
         directory.forget(key, lambda other: self._is_in(directory, other))
         folder = f"{topic}-{partition}"
         if directory.disk.scan(folder):
-            # This belongs to somebody else and must not be written to, unless a log has just left it.
+            # The folder belongs to another owner and must not be written to, unless a log has just left it.
             directory.mark(folder, topic_id_in(directory.disk, folder), DELETED if is_left else STRAY)
         directory.disk.make_directory(folder)
         # This is not synced: the first flush does that, and if an empty folder is lost, it is simply created again.
@@ -345,7 +345,7 @@ class LogManager:
         return Removal(disk, folders=[self._drop(log, DELETED, sync=False)], is_durable=False)
 
     def set_aside(self, log: PartitionLog) -> str:
-        """Set a log aside that nobody has deleted. Its folder stays, under the returned name.
+        """Set aside a log that was never deleted. Its folder stays, under the returned name.
 
         Raises StorageError.
         """
@@ -448,7 +448,7 @@ class LogManager:
         directory.lower_high_watermark(key, log.log_end_offset)
 
     def _checkpoint_directory(self, directory: LogDirectory) -> None:
-        """A log went back behind its checkpoint, and must not count as durable up to the old offset."""
+        """A log was rewound to before its checkpoint, and must not count as durable up to the old offset."""
         directory.rewinds += 1
         directory.write_offsets(RECOVERY_POINTS, self._recovery_points(directory))
         directory.write_offsets(LOG_START_OFFSETS, self._log_start_offsets(directory))
@@ -488,7 +488,7 @@ class LogManager:
         return sum(log.producers.expire(now_ms, expiration_ms) for log in self._logs.values() if log.producers)
 
     def close(self, broker_epoch: int, high_watermarks: Mapping[TopicPartition, int], now_ms: int) -> None:
-        """Make everything durable, mark the shutdown as clean, and unlock the directories. For a thread."""
+        """Make everything durable, mark the shutdown as clean, and unlock the directories. Call it in a thread."""
         for directory in self.directories:
             if directory.offline is None:
                 try:

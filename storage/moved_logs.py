@@ -1,4 +1,4 @@
-"""Chooses between two logs of one partition, found in two log directories at a start.
+"""Chooses between two logs of one partition, found in two log directories at startup.
 
 A log that moves to another directory leaves a note in its old folder first:
 
@@ -6,10 +6,10 @@ A log that moves to another directory leaves a note in its old folder first:
     b/orders-0             the log from now on
 
 If the broker stops before the old folder is deleted, the next start finds both. Then the log is in the directory that
-the note names. If only the old folder is there, it is the log, and the note goes when the log is opened.
+the note names. If only the old folder is there, it is the log, and the note is removed when the log is opened.
 
 There may also be two logs without a note: a replica was removed and added again while the disk with its first log was
-away. Then the log is in the directory that the metadata name.
+offline. Then the log is in the directory that the metadata names.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def left_behind(
 ) -> list[tuple[LogLoad, bytes, str]]:
     """The loads whose log is in another directory now, with the topic's id and the mark that their folders should get.
 
-    `place_of` returns the id of the directory that the metadata name. Raises StorageError.
+    `place_of` returns the id of the directory that the metadata names. Raises StorageError.
     """
     by_partition: dict[tuple[str, int], list[LogLoad]] = {}
     for load in loads:

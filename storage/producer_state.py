@@ -204,7 +204,7 @@ class ProducerStates:
                 raise WireError(
                     ErrorCode.INVALID_PRODUCER_EPOCH,
                     f"Epoch of producer {batch.producer_id} is {batch.producer_epoch} in a marker, and"
-                    f" {state.epoch} in what it would end",
+                    f" {state.epoch} in the transaction that the marker would end",
                 )
         if marker.coordinator_epoch < state.coordinator_epoch:
             raise WireError(

@@ -1,4 +1,4 @@
-"""The log directories of the operating system's file systems."""
+"""Log directories on the operating system's file systems."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _UNSUPPORTED: Final = (errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS)
 
 
 def _with_spares(work: Callable[P, T]) -> Callable[P, T]:
-    """Runs a call that keeps no file open and can be repeated. It must not fail because too many files are open."""
+    """Runs a repeatable call that keeps no file open, using spare descriptors if too many files are open."""
 
     @wraps(work)
     def do(*args: P.args, **kwargs: P.kwargs) -> T:
@@ -39,7 +39,7 @@ def _with_spares(work: Callable[P, T]) -> Callable[P, T]:
 
 
 class RealFile:
-    """A file of the operating system."""
+    """An operating system file."""
 
     __slots__ = ("_disk", "_nowait", "fd", "path")
 
@@ -140,7 +140,7 @@ class RealFile:
 
 
 class RealDisk:
-    """A log directory of the operating system's file system."""
+    """A log directory on a real file system."""
 
     __slots__ = ("_root", "directory")
     _file: ClassVar[type[RealFile]] = RealFile
@@ -289,7 +289,7 @@ class RealDisk:
 
 
 class RealLock:
-    """A flock, which ends with the process at the latest."""
+    """A flock. It is released at the latest when the process exits."""
 
     __slots__ = ("_fd",)
 

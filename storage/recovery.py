@@ -140,7 +140,7 @@ class _Opening:
                 )
             )
         # Empty segments in the middle are left by failed rolls. The log starts with the first segment, even if it is
-        # empty: Kafka's cleaner may have emptied it, or a crash, and then the later segments cannot be used without it.
+        # empty: Kafka's cleaner or a crash may have emptied it, and then the later segments cannot be used without it.
         for segment in [segment for segment in self.segments[1:-1] if not segment.size]:
             segment.remove()
             self.segments.remove(segment)
@@ -152,7 +152,7 @@ class _Opening:
         self.snapshots = ProducerSnapshots(self.disk, self.directory, offsets)
         if PARTITION_METADATA in sizes:
             self._read_partition_metadata()
-        if MOVING_TO in sizes:  # the log has stayed
+        if MOVING_TO in sizes:  # the log did not move
             self.disk.remove(f"{self.directory}/{MOVING_TO}")
             self.disk.fsync_directory(self.directory)
 
@@ -204,7 +204,9 @@ class _Opening:
         return False
 
     def _choose_active(self, last: Segment, previous: Segment) -> Segment:
-        """An empty last segment may be left by a failed roll, while the segment before it was still written to."""
+        """An empty last segment may be left over from a failed roll, after which the previous segment was still written
+        to.
+        """
         if previous.open_end() and previous.tail is not None and previous.tail.offsets[-1] > last.base_offset:
             self._remove_from(len(self.segments) - 1)
             return previous

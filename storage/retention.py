@@ -11,8 +11,8 @@ from barnabas.storage.segment import Segment
 def expired_segments(
     segments: Sequence[Segment], config: LogConfig, high_watermark: int, end_offset: int, now_ms: int
 ) -> int:
-    """The number of segments, from the oldest on, that `retention.bytes` and `retention.ms` allow to delete. This may
-    be all.
+    """The number of segments, from the oldest on, that have expired under `retention.bytes` and `retention.ms`. This
+    may be all of them.
 
     Segments that reach beyond the high watermark stay, and so do all segments of a topic that is only compacted.
     """

@@ -1,7 +1,7 @@
-"""Looks whether a log directory that failed works again.
+"""Checks whether a log directory that failed works again.
 
-The answer is a new `LogDirectory`. The one that failed stays offline for good, so whatever still refers to it leaves
-the disk alone: a checkpoint that was about to be written, a replica that was being copied there.
+The result is a new `LogDirectory`. The failed object stays offline for good, so that anything still referring to it
+leaves the disk alone, such as a pending checkpoint or a replica that was being copied there.
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ from barnabas.storage.log_directory import LogDirectory, WrongDirectory
 
 
 def reopen(failed: LogDirectory, others: Collection[bytes], cluster_id: str, node_id: int) -> LogDirectory:
-    """The directory as it is now: locked for this process, or offline, with the reason. For a thread.
+    """Open the directory again, in a thread. The result is locked for this process, or offline with the reason.
 
-    Nothing may still write there for the object that `failed`. `others` are the ids of the other log directories.
+    No writes through the `failed` object may be in progress. `others` are the ids of the other log directories.
     """
     failed.close(None)  # so that a disk that is gone can be unmounted
     found = LogDirectory(failed.disk)
@@ -39,13 +39,13 @@ def reopen(failed: LogDirectory, others: Collection[bytes], cluster_id: str, nod
 
 
 def _try_to_write(directory: LogDirectory) -> None:
-    """Write a file that is there anyway, with the same content."""
+    """Rewrite an existing file with the same content."""
     data = directory.disk.read_file(RECOVERY_POINTS)
     directory.disk.write_file(RECOVERY_POINTS, format_offsets({}) if data is None else data)
 
 
 def _forget_cached_records(directory: LogDirectory) -> None:
-    """Recovery is to find what the disk has."""
+    """Drop cached records, so that recovery reads the data that is really on disk."""
     disk = directory.disk
     for folder, _, _ in directory.partition_folders():
         for entry in disk.scan(folder):

@@ -1,7 +1,7 @@
 """A log directory that is removed when its node has stopped.
 
-Nobody reads it after a crash of the machine. So nothing waits until the disk has what is written, which takes longer on
-some machines than all the rest of a start. Processes may die: the operating system keeps their files.
+It is never read after a machine crash, so syncs are skipped. On some machines they take longer than the rest of
+startup. A process crash is still safe, because the operating system keeps the files.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ class _ScratchFile(RealFile):
 
     def fdatasync(self) -> None:
         if self.fd < 0:
-            super().fdatasync()  # which says that the file is closed
+            super().fdatasync()  # raises the error for a closed file
 
 
 class ScratchDisk(RealDisk):

@@ -55,7 +55,7 @@ class Tail:
             del self.offsets[:_TAIL_BATCHES], self.positions[:_TAIL_BATCHES]
 
     def reset(self, offset: int, position: int) -> None:
-        """Forget everything, except that the segment ends in `offset` at `position`."""
+        """Forget everything, except that the segment ends at `offset` at `position`."""
         self.offsets = array("q", (offset,))
         self.positions = array("q", (position,))
 
@@ -116,7 +116,7 @@ class Segment:
         self._bytes_since_index = 0
         self.name = name
         self.suffix = suffix
-        """The ending of all file names while the files are not valid."""
+        """The suffix of all file names while the files are not valid."""
         self.base_offset = base_offset
         self.size = size
         self.created_ms = created_ms
@@ -189,8 +189,8 @@ class Segment:
             file.fdatasync()
 
     def take_unwritten(self) -> Callable[[], None] | None:
-        """If many records were appended since the last call, begins to write them to the disk when called in a
-        thread.
+        """If many records were appended since the last call, returns a function that starts writing them to disk. Call
+        that function in a thread.
         """
         start, size = self.writing_until, self.size - self.writing_until
         if size < PORTION:

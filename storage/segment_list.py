@@ -1,4 +1,4 @@
-"""The segments of a log, oldest first, and the way from an offset to one of them."""
+"""The segments of a log, oldest first, and the lookup of a segment by offset."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class Place(NamedTuple):
 
 
 class SegmentList(list[Segment]):
-    """Segments by base offset. Each ends where the next one begins. Only a log that was given up has none."""
+    """Segments by base offset. Each ends where the next one begins. Only an abandoned log has no segments."""
 
     __slots__ = ()
 

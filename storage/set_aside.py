@@ -1,6 +1,6 @@
-"""Logs in a log directory that no replica uses: the metadata did not know them when the broker started.
+"""Logs in a log directory that no replica uses: they were not in the metadata when the broker started.
 
-They have special names (`folder_names.py`), and stay until somebody removes them or the metadata need them again.
+They have special names (`folder_names.py`), and stay until an operator removes them or the metadata needs them again.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ class SetAside(NamedTuple):
 
 
 def set_aside_in(directory: LogDirectory) -> list[SetAside]:
-    """All such folders of a directory. For a thread. Raises StorageError if the directory itself cannot be read."""
+    """All set-aside folders of a directory. Call it in a thread. Raises StorageError if the directory is unreadable."""
     return [SetAside(name, _size(directory.disk, name)) for name in directory.marked_folders(STRAY, FUTURE)]
 
 
@@ -37,8 +37,8 @@ def _size(disk: Disk, folder: str) -> int:
 def wanted_again(directory: LogDirectory, wanted: Callable[[str, int], bytes | None]) -> dict[str, str]:
     """The logs that were set aside and are needed now: the name that each should have, and its current one.
 
-    `wanted` returns the topic's id if a partition should be here and has no log, and otherwise None. For a thread.
-    Raises StorageError, also if a log cannot be examined that may be needed.
+    `wanted` returns the topic's id if a partition should be here and has no log, and otherwise None. Call it in a
+    thread. Raises StorageError, also if a log that may be needed cannot be examined.
     """
     found: dict[str, str] = {}
     for name in directory.marked_folders(STRAY):

@@ -1,4 +1,4 @@
-"""Descriptors kept for the short moments in which a file or a folder is opened, used and closed again.
+"""Spare file descriptors for operations that open a file or folder only briefly.
 
 If the clients or the logs have used up all descriptors, the process could otherwise not even replace a checkpoint.
 """

@@ -1,19 +1,19 @@
 """Replaces segments by the cleaned one. After a crash at any point, the log has either the old segments or the new one.
 
-    000.log.cleaned   being written; worth nothing
-    000.log.swap      whole and durable, and as good as in place
-    000.log.deleted   of a segment that was replaced
+    000.log.cleaned   being written; not valid yet
+    000.log.swap      complete and durable; counts as in place
+    000.log.deleted   belongs to a segment that was replaced
 
-Files are renamed in this order, and names reach the disk in the order in which they were changed, as journaling file
-systems have it:
+Files are renamed in the order below. This relies on renames reaching the disk in order, as they do on journaling file
+systems.
 
-1. `.cleaned` becomes `.swap`, the log file last. While anything is `.cleaned`, nothing of it counts.
+1. `.cleaned` becomes `.swap`, the log file last. While any file is `.cleaned`, the new segment does not count.
 2. The old segments' files become `.deleted`.
 3. `.swap` gets its final name, the log file first: an index that is still `.swap` then belongs to it.
 
-A start (`finish_swaps`) throws `.swap` away if `.cleaned` is still there; else it goes on where the crash came: what is
-left of the old segments goes, and `.swap` gets its name. The names are Kafka's, and each goes on with what the other
-left.
+At startup, `finish_swaps` discards `.swap` if `.cleaned` still exists. Otherwise it continues from the point of the
+crash: it removes the rest of the old segments and gives `.swap` its final name. The names are Kafka's, so Kafka and
+Barnabas can each finish the other's swap.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ _TEMPORARY: Final = (CLEANED_SUFFIX, DELETED_SUFFIX, ".tmp")
 _WITHOUT_OFFSET: Final = (PARTITION_METADATA, LEADER_EPOCHS)
 _SUFFIXES: Final = (LOG_SUFFIX, INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX)
 _MAX_BYTES: Final = (1 << 31) - 1
-"""Positions in an index are of 32 bits."""
+"""Positions in an index have 32 bits."""
 
 
 class SegmentTooLarge(Exception):
@@ -54,8 +54,8 @@ class SegmentTooLarge(Exception):
 class CleanedSegment:
     """A segment that is being written. Its batches come in order.
 
-    Call `open`, `finish`, `discard` and `replace` where nobody else uses the names in the folder. Writing and syncing
-    in between may happen anywhere.
+    Call `open`, `finish`, `discard` and `replace` only while nothing else uses the names in the folder. Writing and
+    syncing in between may happen in any thread.
     """
 
     __slots__ = ("_batches", "_written", "segment")
@@ -83,7 +83,7 @@ class CleanedSegment:
         if self.segment.size + batch.size > _MAX_BYTES:
             raise SegmentTooLarge(f"{self.segment.name} would have more than {_MAX_BYTES} bytes after cleaning")
         self._batches.append(batch.view)
-        # The time index is for finding records, and who checks it looks at those.
+        # The time index is for finding records and is checked against them, so an empty batch has no timestamp.
         latest = batch.max_timestamp if batch.records_count else NO_TIMESTAMP
         self.segment.note(batch.size, batch.last_offset, latest)
 
@@ -99,7 +99,7 @@ class CleanedSegment:
         for each in aborted:
             self.segment.transaction_index.append(each)
         self.segment.complete_time_index()
-        self.segment.first_timestamp = self.segment.max_timestamp = None  # as the headers have them, if anybody asks
+        self.segment.first_timestamp = self.segment.max_timestamp = None  # read from the headers when needed
         return self.segment.take_unsynced()
 
     def discard(self) -> None:

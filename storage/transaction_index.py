@@ -108,7 +108,7 @@ class TransactionIndex(FileIndex):
             super().clear()
 
     def write(self) -> None:
-        """Write the new entries to the file. It need not be durable then. Without entries no file is created."""
+        """Write the new entries to the file. Does not sync it. Without entries no file is created."""
         if self._pending:
             self._new |= self._missing
             super().write()

@@ -1,4 +1,4 @@
-"""The open transactions of a log, which give its last stable offset.
+"""The open transactions of a log, which determine its last stable offset.
 
 A transaction is unstable from its first record until its marker is replicated. So it is unstable while it is open, and
 while its marker is not below the high watermark and may be lost. The first unstable offset is the smallest start of

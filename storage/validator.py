@@ -1,19 +1,20 @@
 """A leader's checks of the records that a client produces to one partition, before they get their offsets.
 
-What is kept true of every batch that leaves here:
+Every batch that passes these checks has the following properties:
 
-* It is the only one, of magic 2, whole, with the right CRC, at base offset 0, no larger than allowed; it claims as many
-  records as offsets, is no control batch, has a sequence if it has a producer id and a producer id if it is
-  transactional; its codec is known, and Java can read its framing.
-* Its timestamp type is the topic's, and so is its codec unless the topic leaves that to the producer.
+- It is the only batch. It is complete, has magic 2, the right CRC and base offset 0, and is within the size limit.
+- It claims as many records as offsets, and is not a control batch.
+- It has a sequence if it has a producer id, and a producer id if it is transactional.
+- Its codec is known, and Java can read its framing.
+- Its timestamp type is the topic's, and so is its codec unless the topic leaves that to the producer.
 
-Where Apache Kafka reads every record, this reads the header, and records only where something depends on them: keys of
-a compacted topic, timestamps with a lower bound, another codec than the topic's, and headers that look wrong, which
-Kafka corrects or refuses after a look at the records. `ProduceRules.full` makes it read them all, always. What a header
-does not show, then, is taken on trust: the records of a batch that its CRC protects are the producer's own business,
-and readers check them again.
+Apache Kafka reads every record. This module reads the header, and reads the records only when it has to: for the keys
+of a compacted topic, for a lower bound on timestamps, for a codec other than the topic's, and for a header that looks
+wrong (Kafka corrects or refuses such a header after reading the records). `ProduceRules.full` makes it always read them
+all. Otherwise anything that the header does not show is trusted. The records of a batch with a valid CRC are the
+producer's responsibility, and readers check them again.
 
-The batch is checked and, where needed, patched in the memory it arrived in. Only another codec makes a new one.
+The batch is checked and, where needed, patched in the memory it arrived in. Only a change of codec builds a new batch.
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ _LATEST_VERSION = 13
 _MIN_RECORD_BYTES = 7
 """The smallest record: length, attributes, two deltas, null key, null value, no headers."""
 _MIN_LEGACY_BYTES = 14
-"""The least length of a batch of any magic."""
+"""The minimum length of a batch of any magic."""
 _MAX_RECORD_ERRORS = 100
 """Clients show only the first few. A million of them would make the answer larger than the request."""
 
@@ -72,7 +73,7 @@ class RecordError(NamedTuple):
 
 
 class RejectedRecords(WireError):
-    """A refusal with single records, for `record_errors` of the Produce response."""
+    """A refusal that names individual records, for `record_errors` of the Produce response."""
 
     def __init__(self, code: ErrorCode, message: str, record_errors: Sequence[RecordError]) -> None:
         super().__init__(code, message)
@@ -98,7 +99,7 @@ class ProduceRules:
     max_decompressed_record_bytes: int = NO_RECORD_LIMIT
     """The largest record in a compressed batch."""
     schemas: tuple[SchemaRule, ...] = ()
-    """`broker.schema_checks` looks at these."""
+    """`broker.schema_checks` enforces these."""
     reads_records: bool = field(init=False)
     """Whether every batch's records are read. Otherwise only those of suspicious batches are."""
 
@@ -164,7 +165,8 @@ def validate_batch(batch: RecordBatch, *, config: ProduceRules, now_ms: int) -> 
         batch.stamp(now_ms, log_append_time=True)
     if batch.size > config.segment_bytes:
         raise WireError(
-            ErrorCode.RECORD_LIST_TOO_LARGE, f"A batch of {batch.size} bytes in segments of {config.segment_bytes}"
+            ErrorCode.RECORD_LIST_TOO_LARGE,
+            f"A batch of {batch.size} bytes exceeds the segment size of {config.segment_bytes}",
         )
     return batch
 
@@ -192,7 +194,7 @@ def _batch_at(records: memoryview, position: int) -> bool:
     if left <= MAGIC_OFFSET:
         return False
     if records[position + MAGIC_OFFSET] > MAGIC:
-        raise WireError(ErrorCode.CORRUPT_MESSAGE, f"No batch is of magic {records[position + MAGIC_OFFSET]}")
+        raise WireError(ErrorCode.CORRUPT_MESSAGE, f"Unknown batch magic {records[position + MAGIC_OFFSET]}")
     return LOG_OVERHEAD + length <= left
 
 
@@ -259,7 +261,7 @@ def _blocks_independent(lz4_frame: memoryview) -> bool:
 
 
 def _first_record_looks_right(batch: RecordBatch) -> bool:
-    """Whether the first record leaves room for the others, and no more than that if there are none."""
+    """Whether the first record leaves room for the others, and fills the batch if it is the only record."""
     try:
         length, start = decode_varint(batch.view, BATCH_OVERHEAD, max_bytes=5)
     except (IndexError, ValueError):

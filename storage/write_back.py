@@ -1,7 +1,7 @@
-"""Has new records written to the disk steadily, a few megabytes at a time.
+"""Starts writing new records to disk steadily, a few megabytes at a time.
 
 Left alone, Linux gathers them for half a minute, and then writes gigabytes at once. Meanwhile a sync of any other file
-waits, and so may a write that only goes to memory. This is no promise that anything is durable: `Flush` does that.
+waits, and so may a write that only goes to memory. This module makes nothing durable; `Flush` does that.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ if TYPE_CHECKING:
     from barnabas.storage.disk import File
 
 PORTION: Final = 8 * 1024 * 1024
-"""Bytes of one file."""
+"""Bytes per file."""
 _SYNC_FILE_RANGE_WRITE: Final = 2
 
 
 def begin_writing(file: File, position: int, size: int) -> None:
-    """Ask the system to write this part now. It may wait a little, so it is for a thread.
+    """Ask the system to write this part now. It may wait a little, so call it in a thread.
 
     A failing disk is noticed by the next sync of the file.
     """

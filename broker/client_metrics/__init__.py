@@ -1,5 +1,5 @@
-"""Client metrics: what clients measure themselves and push to a broker (KIP-714), shown on this broker's `/metrics`.
+"""Client metrics (KIP-714): clients push their own metrics to a broker, which shows them on `/metrics`.
 
-A client first asks what it is to measure, and then pushes once in an interval. `sessions` and `series` are cores: they
-decide which requests are taken, and which values are kept. `service` does the rest.
+A client first asks which metrics to send, and then pushes them once per interval. `sessions` and `series` are cores:
+they decide which requests are accepted, and which values are kept. `service` does the rest.
 """

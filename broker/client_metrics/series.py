@@ -1,11 +1,11 @@
-"""Keeps the values that clients have pushed, in the form of Prometheus. A core; times are in seconds.
+"""Keeps the values that clients have pushed, in Prometheus format. A core; times are in seconds.
 
 For example, `org.apache.kafka.producer.record.queue.time.max` becomes
 `org_apache_kafka_producer_record_queue_time_max`.
 All other names begin with `client_`, so that no client can write into the broker's own metrics.
 
-There are never more than `most` values. If they do not suffice, the clients with many values lose some of them, and
-the others none. A value is dropped if its text is very long. A client that is silent for too long loses all.
+At most `most` values are kept. Beyond that limit, only the clients with many values lose some. A value is dropped if
+its text is very long. A client that is silent for too long loses all its values.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 from barnabas.protocol.otlp import Kind, Point
 
 _LONGEST_SERIES: Final = 500
-"""Characters of a name and its labels."""
+"""The most characters in a name and its labels."""
 _OF_KAFKA: Final = "org_apache_kafka_"
 _ILLEGAL: Final = re.compile("[^a-zA-Z0-9_]")
 
@@ -59,9 +59,9 @@ class ClientSeries:
     def take(
         self, instance: str, client_id: str, points: Iterable[Point], now: float, lifetime: float, *, left_out: int = 0
     ) -> None:
-        """Keep what a client has pushed, until it has been silent for `lifetime`. Its last gauges are replaced.
+        """Keep a client's pushed values until it has been silent for `lifetime`. They replace its previous gauges.
 
-        `left_out`: values that it has pushed besides.
+        `left_out`: the number of further values that it pushed.
         """
         self.drop_silent(now)
         client = self._clients.get(instance)
@@ -82,12 +82,12 @@ class ClientSeries:
         self._make_room()
 
     def drop_silent(self, now: float) -> None:
-        """Forget the clients whose time is over."""
+        """Forget the clients that have been silent for too long."""
         for instance in [instance for instance, client in self._clients.items() if client.expires_at <= now]:
             del self._clients[instance]
 
     def by_name(self) -> Mapping[tuple[str, bool], Mapping[Series, float]]:
-        """All values by name, and whether they are counters. A name that clients use for both is only the first."""
+        """All values by name, and whether they are counters. A name used for both kinds keeps only the first kind."""
         kinds: dict[str, bool] = {}
         found: defaultdict[tuple[str, bool], dict[Series, float]] = defaultdict(dict)
         for client in self._clients.values():
@@ -119,7 +119,7 @@ def fair_share(counts: Iterable[int], most: int) -> int:
 
 
 def series_of(point: Point, client: Mapping[str, str]) -> Series:
-    """Where a value belongs. `client` are labels that no label of the point replaces."""
+    """The series of a value. The labels in `client` take precedence over the point's labels."""
     name = _ILLEGAL.sub("_", point.name).removesuffix("_total")
     if not name.startswith(_OF_KAFKA):
         name = f"client_{name}"
@@ -128,6 +128,6 @@ def series_of(point: Point, client: Mapping[str, str]) -> Series:
 
 
 def _label(key: str) -> str:
-    """Names that begin with two underscores have a meaning for Prometheus."""
+    """Prometheus reserves names that begin with two underscores."""
     label = _ILLEGAL.sub("_", key).lstrip("_")
     return label if label[:1].isalpha() else f"label_{label}"

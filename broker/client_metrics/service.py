@@ -1,4 +1,4 @@
-"""Answers clients that ask for subscriptions and push metrics, and shows on `/metrics` what they have pushed."""
+"""Answers clients that ask for subscriptions and push metrics, and shows the pushed metrics on `/metrics`."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ log = get_logger(__name__)
 
 _SHORTEST_LIFE: Final = 60.0
 _SILENT_INTERVALS: Final = 3
-"""After so many intervals without a push, a client's values are dropped."""
+"""After this many intervals without a push, a client's values are dropped."""
 
 
 class ClientMetrics:
@@ -42,7 +42,7 @@ class ClientMetrics:
 
     def __init__(self, settings: Settings, cache: MetadataCache, clock: Callable[[], float], threads: Threads) -> None:
         self.max_bytes: Final = settings.int("telemetry.max.bytes")
-        """Of a push, compressed or not."""
+        """The size limit of a push, compressed or not."""
         self._cache = cache
         self._most_series = settings.int("barnabas.metrics.max.client.series")
         self._clock = clock
@@ -58,7 +58,7 @@ class ClientMetrics:
         return bool(self._current_subscriptions())
 
     def ask(self, request: Request[Any], instance_id: bytes) -> Session:
-        """A client asks what it is to push. WireError if it asks too early."""
+        """A client asks which metrics to push. WireError if it asks too early."""
         wanted = self._wanted(request, instance_id)
         return self._sessions.handle_question(instance_id, request.connection.peer, wanted, self._clock())
 
@@ -68,7 +68,7 @@ class ClientMetrics:
         wanted = self._wanted(request, body.client_instance_id)
         session = self._sessions.handle_push(body, request.connection.peer, wanted, now)
         try:
-            # A large push takes longer to read than other clients should wait.
+            # Parsing a large push on the event loop would keep other clients waiting too long.
             points, left_out = await self._threads(partial(self._read, body, session.wanted))
         except DecompressionLimitExceeded:
             raise WireError(ErrorCode.TELEMETRY_TOO_LARGE) from None
@@ -86,7 +86,7 @@ class ClientMetrics:
         )
 
     def _read(self, body: PushTelemetryRequest, wanted: Wanted) -> tuple[list[Point], int]:
-        """The values that the client was asked for, as far as they may be kept, and the number of the others."""
+        """The requested values, up to the limit, and the number of values left out."""
         data = decompress(Compression(body.compression_type), body.metrics, self.max_bytes)
         points = (point for point in read_points(data) if wanted.includes(point.name))
         return list(islice(points, self._most_series)), sum(1 for _ in points)
@@ -103,7 +103,7 @@ class ClientMetrics:
         return self._subscriptions
 
     def add_to(self, metrics: Metrics) -> None:
-        """Show all of it on the page."""
+        """Add all client metrics to the page."""
         metrics.gauge(
             "barnabas_clients_with_metrics", "Clients whose own metrics are on this page", lambda: len(self._series)
         )
@@ -122,7 +122,7 @@ class ClientMetrics:
 
 
 def _attributes(request: Request[Any], instance_id: bytes) -> Mapping[str, str]:
-    """The client's attributes that subscriptions can compare. A client need not send its software."""
+    """The client's attributes that subscriptions can compare. The client's software name and version are optional."""
     connection = request.connection
     software, _, version = connection.software.partition(" ")
     found = {
@@ -137,7 +137,7 @@ def _attributes(request: Request[Any], instance_id: bytes) -> Mapping[str, str]:
 
 
 def _subscription(configs: ConfigsImage, name: str) -> Subscription | None:
-    """None if a node of another kind has written a pattern that is none here."""
+    """None if another implementation has written a pattern that is invalid here."""
     from barnabas.server.client_subscriptions import parse_subscription
 
     settings = configs.of(ResourceType.CLIENT_METRICS, name)

@@ -1,11 +1,11 @@
 """Decides who may ask for subscriptions and push metrics, as Apache Kafka does. A core; times are in seconds.
 
-A client's first question (GetTelemetrySubscriptions) gives it an id. The answer also names its subscription: a number
-that follows from what is wanted of this client, so it is the same on all brokers. A push (PushTelemetry) with another
-number fails, and the client asks again. That is how it learns of changes.
+A client's first GetTelemetrySubscriptions gives it an id. The answer also has a subscription id. That is derived from
+the metrics requested of this client, so it is the same on all brokers. A push (PushTelemetry) with another subscription
+id fails, and the client asks again. That is how it learns of changes.
 
-A client may ask or push once in its interval. Its first push after an answer may come sooner, because clients spread
-these pushes. The last push says that it is the last, and may come at any time.
+A client may ask or push once per interval. Its first push after an answer may come sooner, because clients spread these
+pushes. The terminating push is marked as such, and may come at any time.
 """
 
 from __future__ import annotations
@@ -27,21 +27,21 @@ if TYPE_CHECKING:
 
 EVERYTHING: Final = "*"
 ANY_NAME: Final = ("",)
-"""All names begin like this. Apache Kafka asks for `*`, which franz-go takes for the beginning of a name."""
+"""The prefix of every name. Apache Kafka asks for `*`, which franz-go takes as a literal prefix."""
 MOST_CLIENTS: Final = 16_384
 _ASKS_AGAIN_AT_ONCE: Final = (ErrorCode.UNKNOWN_SUBSCRIPTION_ID, ErrorCode.UNSUPPORTED_COMPRESSION_TYPE)
 
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """The metrics that a client is asked for, by the beginnings of their names, and the interval."""
+    """The metrics that a client is asked for, as name prefixes, and the push interval."""
 
     metrics: tuple[str, ...]
     interval_ms: int
 
     @classmethod
     def of(cls, client: Mapping[str, str], subscriptions: Iterable[Subscription]) -> Wanted:
-        """All subscriptions for a client with these attributes together."""
+        """The combination of all subscriptions that match a client with these attributes."""
         fitting = [each for each in subscriptions if each.is_for(client)]
         metrics = sorted({name for each in fitting for name in each.metrics})
         interval_ms = min([DEFAULT_INTERVAL_MS, *(each.interval_ms for each in fitting)])
@@ -52,7 +52,7 @@ class Wanted:
         return name.startswith(self.metrics)
 
     def id_for(self, instance_id: bytes) -> int:
-        """The subscription's number for this client, of 32 bits with a sign."""
+        """The subscription id for this client, a signed 32-bit integer."""
         text = "\n".join([str(self.interval_ms), *self.metrics])
         number = zlib.crc32(text.encode(), zlib.crc32(instance_id))
         return number - (number >> 31 << 32)
@@ -68,7 +68,7 @@ class Session:
         self.wanted: Final = wanted
         self.subscription_id: Final = subscription_id
         self.heard_at = -inf
-        """Its last question or push that came in time."""
+        """The time of its last request or push that was not too early."""
         self.has_answer = False
         """Whether it has asked since its last push."""
         self.error = ErrorCode.NONE
@@ -84,11 +84,11 @@ class Sessions:
     """See the module's text. `peer` is the client's address and port."""
 
     def __init__(self, max_bytes: int, most: int = MOST_CLIENTS) -> None:
-        """`max_bytes`: of a push, compressed. Of more than `most` clients, the silent ones are forgotten."""
+        """`max_bytes` limits a compressed push. Beyond `most` clients, the silent ones are forgotten."""
         self._max_bytes = max_bytes
         self._most = most
         self._sessions: dict[bytes, Session] = {}
-        """By client; the last one heard is the last."""
+        """By client, the most recently heard last."""
 
     def handle_question(self, instance_id: bytes, peer: str, wanted: Wanted, now: float) -> Session:
         """The client's session. WireError if it asks too early."""

@@ -122,7 +122,7 @@ class AlterConfigsHandler:
             raise _invalid(text)
         of_brokers = [config.name for config in configs if config.value is not None and is_listeners(config.name)]
         if of_brokers and not name:
-            raise _invalid(f"Each broker has its own, so the broker's id must be specified: {', '.join(of_brokers)}")
+            raise _invalid(f"These configs are per broker, so a broker id must be specified: {', '.join(of_brokers)}")
         for config, operation in zip(configs, operations, strict=True):
             definition = definition_of(config.name)
             if operation == AlterOperation.DELETE or config.value is None:
@@ -197,7 +197,7 @@ class AlterConfigsHandler:
 
 
 def _changes(resource: AlterResource, before: Iterable[str]) -> Iterator[tuple[str, str | None]]:
-    """The new values. None removes one. The controller works out lists to which something is added."""
+    """The new values. None removes one. The controller computes the result of appending to a list."""
     if isinstance(resource, AlterConfigsRequest.AlterConfigsResource):
         yield from ((name, None) for name in before)
         yield from ((config.name, config.value) for config in resource.configs)

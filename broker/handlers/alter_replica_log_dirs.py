@@ -1,6 +1,6 @@
-"""AlterReplicaLogDirs (v1–v2): replicas are to lie in other log directories of this broker (KIP-113).
+"""AlterReplicaLogDirs (v1–v2): moves replicas to other log directories of this broker (KIP-113).
 
-The answer says whether the move begins; DescribeLogDirs shows how far it is. A broker that has no replica of the
+The answer says whether the move begins; DescribeLogDirs shows its progress. A broker that has no replica of the
 partition yet answers REPLICA_NOT_AVAILABLE, or UNKNOWN_TOPIC_OR_PARTITION if there is no such partition. In both cases
 it remembers the directory until it creates the replica or stops.
 """
@@ -35,7 +35,7 @@ class AlterReplicaLogDirsHandler:
         self._moves: Final = moves
 
     def handle(self, request: Request[AlterReplicaLogDirsRequest]) -> None:
-        """Of a partition that is named twice the last directory counts."""
+        """If a partition is named twice, the last directory counts."""
         wanted: dict[str, dict[int, str]] = {}
         for directory in request.body.dirs:
             for topic in directory.topics:

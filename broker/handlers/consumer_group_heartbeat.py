@@ -1,6 +1,6 @@
-"""ConsumerGroupHeartbeat (v0, v1): members of consumer groups join, live and leave (KIP-848).
+"""ConsumerGroupHeartbeat (v0, v1): members of consumer groups join, stay alive and leave (KIP-848).
 
-v1: patterns of topics, and member ids that clients make themselves.
+v1: topic patterns, and member ids that clients generate themselves.
 """
 
 from __future__ import annotations

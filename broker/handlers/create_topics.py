@@ -1,6 +1,6 @@
 """CreateTopics (v2–v7): forwarded to the active controller, and sent again if a missing broker may still be starting.
 
-Programs that start together with their cluster, for example with compose, create topics as soon as one broker is there.
+Programs that start together with their cluster, for example with compose, create topics as soon as one broker is up.
 The controller then refuses a topic that needs three brokers, and no client tries again. So in the first seconds after
 this broker's start, the request for such a topic is sent again whenever another broker has joined.
 """

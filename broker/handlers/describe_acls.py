@@ -1,4 +1,4 @@
-"""DescribeAcls: who may do what."""
+"""DescribeAcls: lists the ACLs that match a filter."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""DescribeClientQuotas: the limits of clients, as far as they match a filter (KIP-546)."""
+"""DescribeClientQuotas: the client quotas that match a filter (KIP-546)."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class DescribeClientQuotasHandler:
         self._cache: Final = cache
 
     def handle(self, request: Request[DescribeClientQuotasRequest]) -> None:
-        """A strict filter leaves out entities with other types than it names."""
+        """A strict filter leaves out entities with types that it does not name."""
         body, new = request.body, DescribeClientQuotasResponse
         try:
             _check(body.components)
@@ -72,7 +72,7 @@ def _check(components: Sequence[Component]) -> None:
         if part.match_type not in (_EXACT, _DEFAULT, _ANY):
             raise _invalid(f"Unknown match type {part.match_type}")
         if (part.match is None) is (part.match_type == _EXACT):
-            raise _invalid("Only an exact match has a name, and it needs one.")
+            raise _invalid("An exact match needs a name, and other match types must not have one.")
         kinds.add(part.entity_type)
     if IP in kinds and len(kinds) > 1:
         raise _invalid("The filter of addresses cannot be combined with those of users and client ids.")

@@ -1,6 +1,6 @@
 """DescribeConfigs (v1–v4): the configuration in effect of topics, groups, client metrics and this broker, with sources.
 
-v3 added types and documentation. Barnabas has no documentation of its own. If a value was set that cannot be used, this
+v3 added types and documentation. Barnabas has no documentation texts. If an unusable value was set, the documentation
 field says so, even if the client did not ask for it.
 """
 

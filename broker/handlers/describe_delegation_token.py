@@ -1,4 +1,4 @@
-"""DescribeDelegationToken: the tokens that the client owns or may renew, and all if nothing checks permissions."""
+"""DescribeDelegationToken: the tokens that the client owns or may renew, or all tokens if there is no authorizer."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class DescribeDelegationTokenHandler:
         self._secret: Final = parts.settings.optional_str("delegation.token.secret.key")
 
     def handle(self, request: Request[DescribeDelegationTokenRequest]) -> None:
-        """No owners (None) stands for all, and an empty list for none."""
+        """An owners list of None means all owners, and an empty list means no owners."""
         response, principal = DescribeDelegationTokenResponse(), request.connection.principal
         if principal == ANONYMOUS or principal.token_authenticated:
             response.error_code = ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED

@@ -49,7 +49,7 @@ class DescribeLogDirsHandler:
             if directory.offline is None:
                 try:
                     looks[directory.path] = await self._threads(partial(_look, directory))
-                except StorageError as error:  # perhaps for want of descriptors: whoever needs the disk decides
+                except StorageError as error:  # perhaps out of descriptors: leave the verdict to real I/O
                     log.warning("cannot look at a log directory", directory=directory.path, reason=str(error))
         request.reply(self.answer(request.body, looks))
 

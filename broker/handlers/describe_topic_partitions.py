@@ -30,7 +30,7 @@ class DescribeTopicPartitionsHandler:
     """Answers from the newest image."""
 
     def __init__(self, cache: MetadataCache, max_partitions: int) -> None:
-        """`max_partitions` of one answer (`max.request.partition.size.limit`)."""
+        """`max_partitions` limits one answer (`max.request.partition.size.limit`)."""
         self._cache = cache
         self._max_partitions = max_partitions
 
@@ -118,7 +118,7 @@ def _missing(name: str) -> _Response.DescribeTopicPartitionsResponseTopic:
 
 
 def _refusal(body: DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse:
-    """INVALID_REQUEST for each topic, because no answer can have had this cursor."""
+    """INVALID_REQUEST for each topic, because no earlier answer can have returned this cursor."""
     return DescribeTopicPartitionsResponse(
         topics=[
             _Response.DescribeTopicPartitionsResponseTopic(error_code=ErrorCode.INVALID_REQUEST, name=topic.name)

@@ -1,4 +1,4 @@
-"""DescribeUserScramCredentials: who has a password for SCRAM, without the password."""
+"""DescribeUserScramCredentials: lists the users with SCRAM credentials, without the passwords."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Fetch (v4–v18): records for consumers and followers. The offset that a follower asks for says how far it has come.
+"""Fetch (v4–v18): records for consumers and followers. The offset that a follower asks for shows its progress.
 
 v5: the follower's log start. v7: sessions. v9: leader epochs. v10: the client knows zstd (all clients get it since
 Kafka 4.0). v11: racks, and reading from followers. v12: the last fetched epoch, and diverging epochs. v13: topics by
@@ -58,7 +58,7 @@ class FetchHandler:
         self._max_bytes: Final = max_bytes
 
     def handle(self, request: Request[FetchRequest]) -> None:
-        """Answer now, when there is enough data, or when the time is over."""
+        """Answer now, when there is enough data, or when the wait times out."""
         manager, topics = self._manager, request.body.topics
         if topics and topics[0].topic_id == METADATA_TOPIC_UUID and self._metadata_log(request):
             return
@@ -73,7 +73,7 @@ class FetchHandler:
         PendingFetch(manager, context, params, lambda response: self._reply(request, params, response)).start()
 
     def _check_rights(self, request: Request[FetchRequest], context: FetchContext, params: FetchParams) -> None:
-        """Each topic is looked at again when its records are, because permissions may go while a fetch waits."""
+        """Permissions are checked again whenever a topic's records are, because they may be revoked during the wait."""
         assert request.subject is not None
         acls = request.subject.rights.image().acls
         if context.session.acls is not acls:

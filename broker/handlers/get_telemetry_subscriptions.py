@@ -1,7 +1,7 @@
-"""GetTelemetrySubscriptions (v0): a client asks which of its own metrics it is to push, and how often (KIP-714).
+"""GetTelemetrySubscriptions (v0): a client asks which of its own metrics to push, and how often (KIP-714).
 
-A client without an id gets one here. If nothing is wanted of it, the answer names no metrics, and the client asks again
-after the interval.
+A client without an id gets one here. If no subscription matches it, the answer names no metrics, and the client asks
+again after the interval.
 """
 
 from __future__ import annotations

@@ -47,7 +47,7 @@ def submit(coordinators: GroupCoordinators, group_id: str, decide: Decide, waite
 
 
 def submit_to_members(coordinators: GroupCoordinators, group_id: str, decide: Decide, waiter: Waiter) -> None:
-    """The same for groups with members, which need a name. The group '' can only keep offsets."""
+    """Like `submit`, for groups with members, which need a name. The group '' can only keep offsets."""
     if group_id:
         submit(coordinators, group_id, decide, waiter)
     else:

@@ -31,7 +31,7 @@ class HeartbeatHandler:
         body = request.body
 
         def fail(error: WireError) -> None:
-            # While the group is loading, no one can say that the member is wrong.
+            # While the group is loading, the coordinator cannot tell that the member is invalid.
             loading = error.code == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
             request.reply(HeartbeatResponse(error_code=ErrorCode.NONE if loading else error.code))
 

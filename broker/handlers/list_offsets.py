@@ -1,8 +1,8 @@
 """ListOffsets (v1–v11): the offset for a timestamp, or for a special one such as the latest.
 
-v2: isolation level. v4: leader epochs. v5: OFFSET_NOT_AVAILABLE. v7: the largest timestamp (-3). v8: the earliest
-local offset (-4). v9: the latest tiered one (-5). v10: timeouts. v11: the earliest pending upload (-6). Without
-tiered storage the local log is all there is.
+v2: isolation level. v4: leader epochs. v5: OFFSET_NOT_AVAILABLE. v7: the largest timestamp (-3). v8: the earliest local
+offset (-4). v9: the latest tiered one (-5). v10: timeouts. v11: the earliest pending upload (-6). There is no tiered
+storage, so the whole log is local.
 
 The search for a timestamp may wait for the disk, for a few pages. This is rare, and only the event loop may use the
 log.
@@ -111,7 +111,7 @@ class ListOffsetsHandler:
         log = partition.log
         if timestamp == Special.LATEST:
             _check_available(partition, body, version)
-            # If the metadata are in doubt, the log's own epoch counts: other replicas ask for it.
+            # If the metadata is in doubt, the log's own epoch counts: other replicas ask for it.
             epoch = log.latest_epoch if partition.held_back else partition.leader_epoch
             found: TimestampOffset | None = TimestampOffset(NO_TIMESTAMP, _fetchable_end(partition, body), epoch)
         elif timestamp in (Special.EARLIEST, Special.EARLIEST_LOCAL):
@@ -122,7 +122,7 @@ class ListOffsetsHandler:
             by_time = timestamp != Special.MAX_TIMESTAMP
             found = offset_for_timestamp(log, timestamp) if by_time else max_timestamp_offset(log)
             if found is None or found.offset >= _fetchable_end(partition, body):
-                # A new leader that does not know yet what is committed cannot say that there are no records.
+                # A new leader that does not know yet what is committed cannot claim that there are no records.
                 _check_available(partition, body, version)
                 found = None
         if found is not None:

@@ -1,9 +1,9 @@
 """Metadata (v0–v13): brokers, topics, leaders.
 
-v0: an empty list means all topics, and replicas whose broker is away are left out with an error. v1: null means all
+v0: an empty list means all topics, and replicas whose broker is down are left out with an error. v1: null means all
 topics. v4: the client may forbid automatic creation. v6: a leader without this listener is LISTENER_NOT_FOUND instead
-of LEADER_NOT_AVAILABLE. v8: authorized operations on demand (those on the cluster up to v10 only). v10 and v11:
-answers have topic ids, requests must not. v12: topics may be asked for by id.
+of LEADER_NOT_AVAILABLE. v8: authorized operations on demand (those on the cluster up to v10 only). v10 and v11: answers
+have topic ids, requests must not. v12: topics may be asked for by id.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class MetadataHandler:
         self._answers: dict[tuple[str, bool, bool, bool], _TopicAnswers] = {}
 
     async def handle_soon(self, request: Request[MetadataRequest]) -> None:
-        """Like `handle`, but first handles everything else that has arrived. A broker that dies closes all its
+        """Like `handle`, but lets the broker process all other pending input first. A broker that dies closes all its
         connections at once, and a client may ask for the new leader before this broker has noticed.
 
         If the request creates topics, the answer waits a moment for them.
@@ -117,7 +117,7 @@ class MetadataHandler:
         return self._response(view, body, version, found)
 
     def _answer_early(self, request: Request[MetadataRequest], body: MetadataRequest, version: int) -> MetadataResponse:
-        """Answer before the metadata are known: the client should ask again, here or at another broker."""
+        """Answer before the metadata is known: the client should ask again, here or at another broker."""
         view = self._cache.view(request.connection.listener)
         topics = [
             MetadataResponse.MetadataResponseTopic(

@@ -144,7 +144,7 @@ def _answer(request: Request[OffsetFetchRequest], groups: list[_Group]) -> None:
 
 
 def _failed(group: _Wanted, error: WireError) -> _Group:
-    # All consumers know how to go on after NOT_COORDINATOR, but not after the other error.
+    # All consumers can recover from NOT_COORDINATOR, but not from the other error.
     code = error.code
     if code == ErrorCode.COORDINATOR_NOT_AVAILABLE:
         code = ErrorCode.NOT_COORDINATOR

@@ -1,5 +1,4 @@
-"""OffsetForLeaderEpoch (v2–v4): the end of a leader epoch in the log, by which followers and consumers notice
-truncation (KIP-320).
+"""OffsetForLeaderEpoch (v2–v4): where a leader epoch ends. Followers and consumers detect truncation by it (KIP-320).
 
 v3: the replica's id, or -2 for a client that only reads.
 """

@@ -4,11 +4,12 @@ v7: zstd. v8: `record_errors` and messages. v10: the answer names the new leader
 KIP-890. v13: topics by id.
 
 Every batch is appended before the next request is read from the connection, so a producer's batches keep their order.
-Only the answer waits. If a batch is refused for now, those behind it are refused too (`refused_batches.py`).
+Only the answer waits. If a batch is refused with a retriable error, the producer's following batches are refused too
+(`refused_batches.py`).
 
 The first batches of a transaction in a partition wait until its coordinator knows the partition
-(`transaction_verification.py`). If a topic has schema validation, batches wait until the schema registry has told about
-their schemas (`schema_checks.py`). Other batches of the same request do not wait for them. An answer never has
+(`transaction_verification.py`). If a topic has schema validation, batches wait until the schema registry has answered
+for their schemas (`schema_checks.py`). Other batches of the same request do not wait for them. An answer never has
 UNKNOWN_SERVER_ERROR, which would make clients write the records twice.
 """
 
@@ -120,7 +121,7 @@ class ProduceHandler:
         is_valid: bool = False,
     ) -> None:
         """Append one partition's batch, have it verified first, or put the error into its answer. `is_valid`: it has
-        come back from the schema registry.
+        already passed the schema checks.
         """
         manager, request = self._manager, parts.request
         acks = request.body.acks
@@ -180,7 +181,7 @@ class ProduceHandler:
             manager.flusher.appended(partition, now_ms)
 
     def _expect_again(self, place: PartitionKey, records: memoryview | None, error: ErrorCode) -> None:
-        """If the error passes, the producer sends the refused batch again."""
+        """If the error is retriable, the producer will send the refused batch again."""
         if error.retriable and records is not None:
             with suppress(WireError):
                 batch = only_batch(records)
@@ -190,7 +191,7 @@ class ProduceHandler:
     def _waits_for_schemas(
         self, parts: _Parts, place: PartitionKey, partition: Partition, batch: RecordBatch, answer: Answer
     ) -> bool:
-        """Whether the batch is appended later, when the registry has told about its schemas."""
+        """Whether the batch is appended later, when the registry has answered for its schemas."""
 
         def asked(error: WireError | None) -> None:
             if error is None:
@@ -259,8 +260,8 @@ class ProduceHandler:
     # Answering
 
     def _find(self, topic: TopicKey, index: int) -> Partition | None:
-        """The replica on this broker. None if other brokers have the partition, which is reported only if nothing worse
-        is wrong.
+        """The replica on this broker. None if only other brokers have the partition. The caller reports that only if it
+        finds no worse error.
         """
         try:
             return self._manager.find(topic, index)

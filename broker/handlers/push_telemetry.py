@@ -1,4 +1,4 @@
-"""PushTelemetry (v0): a client sends what it has measured, as `GetTelemetrySubscriptions` told it (KIP-714)."""
+"""PushTelemetry (v0): a client sends the metrics that `GetTelemetrySubscriptions` asked for (KIP-714)."""
 
 from __future__ import annotations
 

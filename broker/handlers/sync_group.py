@@ -1,4 +1,4 @@
-"""SyncGroup (v0–v5): a member of a classic group gets its assignment. The group's leader sends the assignments of all.
+"""SyncGroup (v0–v5): a member of a classic group gets its assignment. The group's leader sends all assignments.
 
 v3: static members. v5: the protocol's type and name, which must match the group's.
 """

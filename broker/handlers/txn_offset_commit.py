@@ -1,4 +1,4 @@
-"""TxnOffsetCommit (v0–v6): stores how far a group has read, for when the producer's transaction is committed.
+"""TxnOffsetCommit (v0–v6): stores how far a group has read, as part of the producer's transaction.
 
 v2: the leader epoch. v3: the member and its generation. v5: the coordinator adds the partition to the transaction. v6:
 topics by id, and the errors of OffsetCommit v9 and later.
@@ -129,7 +129,7 @@ def operation_of(version: int) -> Operation:
 
 
 def told(error: ErrorCode, version: int) -> ErrorCode:
-    """The error for clients of this version. Older ones fail if they hear that a coordinator is loading."""
+    """The error for clients of this version. Older ones fail if they are told that a coordinator is loading."""
     if error == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS and version < _FIRST_VERSION_WITH_LOADING:
         return ErrorCode.COORDINATOR_NOT_AVAILABLE
     return error

@@ -103,7 +103,7 @@ class WriteTxnMarkersHandler:
             answer.error_code = ErrorCode.KAFKA_STORAGE_ERROR
 
     def _find(self, topic: str, index: int) -> Partition:
-        """The replica on this broker. If there is none, the coordinator is told so, whatever the reason."""
+        """The replica on this broker. If it is missing, for any reason, raises UNKNOWN_TOPIC_OR_PARTITION."""
         try:
             return self._manager.find(topic, index)
         except WireError:

@@ -1,5 +1,4 @@
-"""The coordinators of one kind on this broker: the partition of each key, and a shard for each partition that is led
-here.
+"""The coordinators of one kind on this broker: maps keys to partitions, and keeps a shard for each partition led here.
 
 Each key belongs to a partition of the kind's topic, by the same hash as in Kafka, and the partition's leader
 coordinates it. So a coordinator only has to follow leadership: a shard is loaded when this broker becomes the leader in
@@ -40,7 +39,7 @@ class CoordinatorKind(Generic[M]):
     """The differences between groups and transactions. Sizes are in bytes, times in seconds."""
 
     name: str
-    """For people and metrics, for example `group`."""
+    """For logs and metrics, for example `group`."""
     topic: str
     codec: RecordCodec
     num_partitions: int
@@ -49,9 +48,7 @@ class CoordinatorKind(Generic[M]):
     """Creates an empty machine for a partition of the topic."""
     write_timeout: float
     on_metadata: Callable[[M, MetadataDelta, MetadataImage, float, int], Decision] | None = None
-    """Tells a machine that the cluster's metadata have changed. Also gets the time in seconds, and the wall clock in
-    ms.
-    """
+    """Tells a machine that the metadata has changed. Also gets the time in seconds, and the wall clock in ms."""
     load_bytes: int = 5 * 1024 * 1024
     compression: Compression = Compression.NONE
 
@@ -114,7 +111,7 @@ class Coordinators(Generic[M]):
 
     @property
     def woke_lately(self) -> bool:
-        """Whether this broker has stood still, and clients have not had time to make contact again."""
+        """Whether this broker has stalled, and clients have not had time to make contact again."""
         return self._environment.clock() - self._environment.timers.woke_at < CONTACT_SECONDS
 
     @property
@@ -134,7 +131,7 @@ class Coordinators(Generic[M]):
     def _all(self) -> list[Shard[M]]:
         return [hosted.shard for hosted in self._hosted.values() if hosted.shard is not None]
 
-    # What the metadata log says
+    # Changes from the metadata log
 
     def apply_delta(self, delta: MetadataDelta, image: MetadataImage) -> None:
         """The image has changed to `image`, and the replicas on this broker are up to date with it."""

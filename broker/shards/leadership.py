@@ -10,8 +10,8 @@ the current state, not what has changed. So the order of changes does not matter
 
 If a shard fails, or cannot be loaded, it is started again after a while, in the same epoch. The log has everything.
 
-If a broker has stood still, it is fenced, and may lead again when it is back. If no other broker has coordinated in
-between, the next shard keeps the deadlines of the last one. So clients that are gone do not get all their time again.
+A broker that stalls is fenced, and may lead again when it resumes. If no other broker has coordinated in between, the
+next shard keeps the deadlines of the last one. So clients that are gone do not get a fresh session.
 """
 
 from __future__ import annotations
@@ -116,7 +116,7 @@ class LedPartition(Generic[M]):
         except (StorageError, MemoryError) as error:
             if isinstance(error, StorageError):
                 self._storage_failed(error)
-            if not self.partition.error:  # the disk is not to blame: there may be files and memory again later
+            if not self.partition.error:  # not the disk's fault: files or memory may free up later
                 log.error("coordinator cannot be loaded now", partition=str(self.partition), reason=repr(error))
                 shard.close()
                 self._begin_again_later()

@@ -32,7 +32,7 @@ _BYTES_A_TURN: Final = 8 * 1024
 
 
 class LoadStatistics:
-    """Counts since the start: shards that became ready to serve, the seconds that this took from the leadership on, and
+    """Counts since the start: shards that became ready to serve, the seconds that this took after becoming leader, and
     the replayed records. Also shards that could not be loaded, or failed later.
     """
 
@@ -59,7 +59,7 @@ class ShardLoader:
         """Replay the whole log of the partition, and return the offset where it ends. None if the shard was closed
         meanwhile.
 
-        Raises StorageError. Raises CorruptRecords or MalformedMessage if no coordinator can have written the records.
+        Raises StorageError. Raises CorruptRecords or MalformedMessage if the records are invalid.
         """
         async with self._limiter:
             replica_log = partition.log

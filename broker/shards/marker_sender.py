@@ -26,7 +26,7 @@ _COMPLETION_RETRY_SECONDS: Final = 0.1
 
 
 class MarkerSender:
-    """See the module's text. Is the coordinators' `MarkerOutbox`."""
+    """See the module's text. This is the coordinators' `MarkerOutbox`."""
 
     def __init__(
         self,
@@ -53,7 +53,7 @@ class MarkerSender:
             after_sending=self._sent,
         )
         self._completing: Final[dict[str, MarkerOrder]] = {}
-        """By transactional id: all markers are written, and the coordinator has not written that down yet."""
+        """By transactional id: all markers are written, and the coordinator has not recorded that yet."""
         self._retry_at: float | None = None
         self._retry_after = _FIRST_RETRY_SECONDS
         self.write_here: Callable[[WriteTxnMarkersRequest, Callable[[WriteTxnMarkersResponse], None]], None]
@@ -78,7 +78,7 @@ class MarkerSender:
                 del self._completing[order.transactional_id]
 
     def leaders_changed(self) -> None:
-        """The cluster's metadata have changed, so partitions without a leader may have one now."""
+        """The cluster's metadata has changed, so partitions without a leader may have one now."""
         if self._queue.has_parked:
             self._queue.retry()
             self._requests.send_soon()
@@ -100,8 +100,9 @@ class MarkerSender:
         self._requests.send_soon()
 
     def _complete(self, order: MarkerOrder) -> None:
-        """Tell the coordinator until it has written it down, or is replaced. Without the controllers it may say for a
-        while that it is none.
+        """Report completion to the coordinator until it has recorded it, or is replaced.
+
+        While the controllers are unreachable, it may answer for a while that it is not the coordinator.
         """
         key = order.transactional_id
         if self._completing.get(key) is not order:

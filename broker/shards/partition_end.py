@@ -1,9 +1,9 @@
 """Appends a coordinator's records to the partition that this broker leads, as the runtime's `Log`.
 
 A decision's records become batches: one for the records of each producer's transaction, one for the records without a
-producer, and one for each marker. An atomic decision is a single batch. Everything that can be refused is refused
-before the first record is replayed: too few in-sync replicas, another leader epoch, a batch that is larger than the
-topic allows, or a fenced producer. After that, only the disk can fail.
+producer, and one for each marker. An atomic decision is a single batch. All grounds for refusal are checked before the
+first record is replayed: too few in-sync replicas, another leader epoch, a batch that is larger than the topic allows,
+or a fenced producer. After that, only the disk can fail.
 """
 
 from __future__ import annotations
@@ -114,7 +114,7 @@ class PartitionEnd:
         if batch.size > rules.segment_bytes:
             raise WireError(
                 ErrorCode.RECORD_LIST_TOO_LARGE,
-                f"A batch of {batch.size} bytes for {where}, where a segment has {rules.segment_bytes}.",
+                f"A batch of {batch.size} bytes for {where} exceeds the segment size of {rules.segment_bytes}.",
             )
         if marker is not None:
             end = EndTxnMarker(marker.committed, marker.coordinator_epoch)

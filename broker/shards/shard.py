@@ -18,12 +18,12 @@ Some details:
 - A decision is replayed when it is appended, and answered when the high watermark has passed it. After the write
   timeout the client gets COORDINATOR_NOT_AVAILABLE, but the records may still be committed.
 - A request may wait in the machine, as a JoinGroup does for other members. Then a later decision answers it.
-- Work that is due by time is a decision too (`server.due_decisions`).
-- If the broker has stood still, the machine learns this before it decides anything.
+- Timed work is a decision too (`server.due_decisions`).
+- If the broker has stalled, the machine learns this before it decides anything.
 - Any exception other than `WireError` is a broken invariant. It is logged, the shard closes, and its owner loads a new
   one. The broker goes on.
 
-A call may lead to another call, because an answer may let another request go on. Only commits that happen during an
+A call may lead to another call, because an answer may unblock another request. Only commits that happen during an
 append are delayed until its end.
 """
 
@@ -80,7 +80,7 @@ class CoordinatorMachine(Machine[CoordinatorRecord], Protocol):
         ...
 
     def woke(self, now: float) -> None:
-        """The broker has stood still until this time. Requests from before may still be unread."""
+        """The broker was stalled until this time. Earlier requests may still be unread."""
         ...
 
     def closed(self) -> list[Waiter]:
@@ -175,7 +175,7 @@ class Shard(Generic[M]):
     # Serving
 
     def submit(self, decide: Callable[[M, float, int], Decision], waiter: Waiter | None = None) -> None:
-        """Decide, append and replay. The answers leave once everything is committed.
+        """Decide, append and replay. The answers are sent once everything is committed.
 
         `decide` gets the machine, the time in seconds, and the wall clock in ms. If it or the append raises a
         `WireError`, `waiter` gets it. The decision may answer `waiter`, or leave it waiting in the machine.
@@ -239,7 +239,7 @@ class Shard(Generic[M]):
         self.close()
         self._broken()
 
-    # What is due by time
+    # Deadlines
 
     def _next_deadline(self) -> float:
         deadline = inf

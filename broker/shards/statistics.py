@@ -1,4 +1,4 @@
-"""The coordinators' metrics, computed when `/metrics` is asked for, and their log lines."""
+"""The coordinators' metrics, computed when `/metrics` is requested, and their log lines."""
 
 from __future__ import annotations
 
@@ -89,10 +89,10 @@ class GroupStatistics:
 
     def __init__(self) -> None:
         self.rebalances: Final[Counter[str]] = Counter(dict.fromkeys(_TYPES, 0))
-        """By type of the group, like the next one."""
+        """By group type, as is `expired_members`."""
         self.expired_members: Final[Counter[str]] = Counter(dict.fromkeys(_TYPES, 0))
         self.committed = 0
-        """Offsets, as the next two."""
+        """This and the next two count offsets."""
         self.expired = 0
         self.deleted = 0
 

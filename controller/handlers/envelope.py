@@ -86,7 +86,7 @@ class ForwardedRequest(Request[RequestMessage]):
         self.amended(message)
         try:
             frame = framing.encode_response(self.header.correlation_id, message, self.version)
-        except LocalProtocolError as error:  # of this answer alone, so the controller goes on
+        except LocalProtocolError as error:  # affects only this answer; keep running
             log.error("handler failed", request=repr(self), exc_info=error)
             self._envelope.reply(EnvelopeResponse(error_code=ErrorCode.UNKNOWN_SERVER_ERROR))
         else:

@@ -111,7 +111,7 @@ class ClassicGroup:
         self.recorded: GroupMetadataValue | None = None
         self._supported: dict[str, int] = {}
 
-    # As every group
+    # The `Group` interface
 
     @property
     def type(self) -> str:
@@ -135,7 +135,7 @@ class ClassicGroup:
 
     @property
     def is_of_consumers(self) -> bool:
-        """Whether its subscriptions can be read."""
+        """Whether the members' subscriptions can be parsed."""
         return self.kind == CONSUMER_PROTOCOL
 
     def is_subscribed_to(self, topic: str) -> bool:
@@ -159,7 +159,7 @@ class ClassicGroup:
         return None
 
     def check_offset_fetch(self, member_id: str | None, member_epoch: int) -> None:
-        """See `Group`. Everybody may."""
+        """See `Group`. Always allowed."""
 
     def check_offset_delete(self) -> None:
         """See `Group`."""
@@ -353,8 +353,8 @@ class ClassicGroup:
     # Replay
 
     def replay(self, value: GroupMetadataValue) -> None:
-        """Take the group from its record. Known members keep what the record does not have: all their protocols, and
-        their waiters.
+        """Restore the group from its record. Known members keep their full protocol lists and their waiters, which the
+        record lacks.
         """
         known = self.members
         if self.replacement is not None:

@@ -57,7 +57,7 @@ class Join:
 
 
 def check_join(request: JoinGroupRequest, config: GroupConfig) -> None:
-    """Check what can be checked of a JoinGroup without the group."""
+    """Run the checks on a JoinGroup that do not need the group."""
     if not request.group_id:
         raise WireError(ErrorCode.INVALID_GROUP_ID)
     if not config.min_session_timeout_ms <= request.session_timeout_ms <= config.max_session_timeout_ms:
@@ -126,7 +126,8 @@ class ClassicJoins:
         if group.initial_delay is not None:
             group.has_newcomers = True
         group.add(member, join.request.protocol_type)
-        # The client cannot send heartbeats, because it does not know its id. If it has given up, nobody would notice.
+        # The client cannot send heartbeats, because it does not know its id. If it has given up, the coordinator would
+        # not notice.
         self._rebalances.expect(group, member_id, draft.now + self._config.new_member_join_timeout)
         self._rebalances.maybe_prepare(group, draft)
 
@@ -207,8 +208,8 @@ class ClassicJoins:
         self._rebalances.heard_of(group, new, draft.now)
         response = generation_response(group, new.id)
         if join.caller.version < _FIRST_VERSION_TO_SKIP_ASSIGNMENT:
-            # The answer names the leader by its old id. So the member does not assign partitions, which nobody would
-            # accept now.
+            # The answer names the leader by its old id. So the member does not assign partitions, which the group would
+            # not accept now.
             draft.answer(join.waiter, response)
             return
         if leads:

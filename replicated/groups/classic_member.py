@@ -67,7 +67,7 @@ class ClassicMember:
     def waits(self) -> bool:
         """Whether a request of the member is waiting. Then it is alive, even without heartbeats.
 
-        A new member does not count: it may have given up, and nobody would notice.
+        A new member does not count: it may have given up, and the coordinator would not notice.
         """
         return not self.is_new and (self.join is not None or self.sync is not None)
 

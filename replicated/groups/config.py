@@ -19,8 +19,8 @@ class GroupConfig:
     """A new member whose JoinGroup waits for longer has probably given up. Not configurable."""
     max_size: int = 0x7FFFFFFF
     max_metadata_size: int = 4096
-    """Of the metadata that is stored with an offset."""
+    """The limit for the metadata that is stored with an offset."""
     retention_ms: int = 7 * 24 * 3_600_000
     retention_check_interval: float = 600.0
     consumer: ConsumerConfig = field(default_factory=ConsumerConfig)
-    """Of the new consumer group protocol."""
+    """The settings of the new consumer group protocol."""

@@ -242,7 +242,7 @@ def _check_protocols(group: ConsumerGroup, request: JoinGroupRequest, member_id:
 
 
 def _subscription(request: JoinGroupRequest, member_id: str) -> ConsumerProtocolSubscription:
-    """The member's subscription, as it gives it for its first assignor."""
+    """The member's subscription for its first assignor."""
     try:
         return read_subscription(bytes(request.protocols[0].metadata))
     except MalformedMessage:

@@ -1,6 +1,6 @@
 """The configuration of groups of the new protocol: the node's, and each group's own GROUP configs (KIP-848).
 
-A group's own settings are in the metadata, under its id. If a value was set when other bounds applied, it is moved into
+A group's own settings are in the metadata, under its id. If a value was set when other bounds applied, it is clamped to
 this node's bounds.
 """
 
@@ -13,7 +13,7 @@ from typing import Final
 from barnabas.protocol.dataclass import dataclass
 
 ASSIGNOR_NAMES: Final = ("uniform", "range")
-"""Of `ASSIGNORS`, which are imported with the first group."""
+"""The names in `ASSIGNORS`, which is imported only when the first group needs it."""
 _UPGRADE: Final = ("bidirectional", "upgrade")
 _DOWNGRADE: Final = ("bidirectional", "downgrade")
 

@@ -1,4 +1,4 @@
-"""The shared basis of all decisions on consumer groups: configuration, the cluster, the clocks of members."""
+"""The context that all decisions on consumer groups share: configuration, cluster metadata and member deadlines."""
 
 from __future__ import annotations
 
@@ -65,11 +65,11 @@ class ConsumerContext:
         self.deadlines.set((MEMBER_SESSION, group_id, member_id), now + session_timeout_ms / 1000)
 
     def await_revocation(self, group_id: str, member: ConsumerMember, now: float) -> None:
-        """Start the member's time to give back partitions."""
+        """Start the deadline for the member to give back partitions."""
         self.deadlines.set((REVOCATION, group_id, member.id), now + member.rebalance_timeout_ms / 1000)
 
     def await_rejoin(self, group_id: str, member: ConsumerMember, now: float) -> None:
-        """Start the member's time to join again. Telling it once more does not give it more time."""
+        """Start the deadline for the member to rejoin. Telling it again does not extend the deadline."""
         key = REJOIN, group_id, member.id
         if key not in self.deadlines:
             self.deadlines.set(key, now + member.rebalance_timeout_ms / 1000)

@@ -9,7 +9,7 @@ These rules hold:
 - No partition has two owners. `partition_epoch` is the member epoch at which the owner got it, and until it is given
   back no other member gets it. A member owns its assignment, and the partitions that it has not given back yet.
 - The counters of subscriptions, patterns, assignors and classic members match the members, so that a heartbeat need not
-  look at all of them.
+  check all of them.
 
 Everything here is durable, and only replayed records change it. The exception is `is_stale`: the topics may have
 changed since the group last checked them. No decisions are made here.
@@ -66,7 +66,7 @@ class ConsumerGroup:
         self.assignment_epoch = FIRST_EPOCH
         self.assignment_timestamp_ms = 0
         self.has_old_subscription_metadata = False
-        """Whether the log has a record of a Kafka before 4.1, which must be removed."""
+        """Whether the log has a record written by Kafka before 4.1, which must be removed."""
         self.is_stale = True
         self.members: dict[str, ConsumerMember] = {}
         self.target: dict[str, Partitions] = {}
@@ -82,7 +82,7 @@ class ConsumerGroup:
         """The number of classic members that offer each assignor."""
         self._partition_epochs: dict[bytes, dict[int, int]] = {}
 
-    # What it is
+    # Properties
 
     @property
     def type(self) -> str:
@@ -96,7 +96,7 @@ class ConsumerGroup:
 
     @property
     def state_name(self) -> str:
-        """See `Group`. Takes a look at each member."""
+        """See `Group`. Checks every member."""
         if not self.members:
             return "Empty"
         if self.epoch > self.assignment_epoch:
@@ -117,7 +117,7 @@ class ConsumerGroup:
         return member
 
     def static_member(self, instance_id: str | None) -> ConsumerMember | None:
-        """The member that has this instance id, if one has."""
+        """The member with this instance id, if any."""
         member_id = None if instance_id is None else self.static_members.get(instance_id)
         return None if member_id is None else self.members[member_id]
 
@@ -168,7 +168,7 @@ class ConsumerGroup:
             for partition in partitions
         )
 
-    # What offsets ask
+    # Checks for offsets
 
     def check_offset_commit(
         self, member_id: str, instance_id: str | None, generation: int, version: int, *, transactional: bool = False
@@ -236,7 +236,7 @@ class ConsumerGroup:
         ]
 
     def records(self) -> list[Record]:
-        """The whole group, for one that is converted from a classic group."""
+        """The records of the whole group, used when it is converted from a classic group."""
         members = self.members.values()
         return [
             *(member_record(self.id, member) for member in members),
@@ -264,7 +264,7 @@ class ConsumerGroup:
         self.assignment_epoch, self.assignment_timestamp_ms = epoch, timestamp_ms
 
     def replay_target(self, member_id: str, partitions: Partitions | None) -> None:
-        """A member's new target, or None if the member goes."""
+        """A member's new target, or None if the member is leaving."""
         if partitions is None:
             self.target.pop(member_id, None)
         else:
@@ -341,7 +341,7 @@ class ConsumerGroup:
 
 @dataclass(frozen=True, slots=True)
 class PartitionCheck:
-    """Decides which offsets a member may commit that is behind its group's epoch."""
+    """Decides which offsets a member may commit while it is behind its group's epoch."""
 
     member: ConsumerMember
     epoch: int

@@ -1,12 +1,12 @@
-"""The groups of the consumer group protocol (KIP-848) among those of one coordinator.
+"""One coordinator's groups of the consumer group protocol (KIP-848).
 
 Members send heartbeats, and the coordinator assigns partitions, so no rebalance makes members wait for each other. When
 members, subscriptions or topics change, the group gets a new epoch and a new target. Each member then moves from its
-current assignment to its target, in steps that the answers to its heartbeats tell it (see `reconciliation`).
+current assignment to its target, step by step, as the heartbeat responses direct (see `reconciliation`).
 
-Groups, members and targets are durable, and only `replay` changes them (see `consumer_group`). Deadlines are not: for
-members' sessions, for partitions that must be given back, and for the next requests of classic members. After a change
-of the coordinator all sessions begin again, and every group checks its topics at its next heartbeat.
+Groups, members and targets are durable, and only `replay` changes them (see `consumer_group`). Deadlines are not
+durable. They cover members' sessions, partitions that must be given back, and the next requests of classic members.
+After a coordinator change all sessions begin again, and every group checks its topics at its next heartbeat.
 
 The machine does the rest: it passes requests to groups of the right type, keeps offsets, and deletes groups.
 """

@@ -1,12 +1,12 @@
-"""ConsumerGroupHeartbeat (v0, v1): how members of the new protocol join, live and leave (KIP-848).
+"""ConsumerGroupHeartbeat (v0, v1): how members of the new protocol join, stay alive and leave (KIP-848).
 
-    epoch 0         join, or come back after being fenced: with everything the member has to tell
-    epoch > 0       live on; what has not changed since the last heartbeat may be left out (null, -1)
+    epoch 0         join, or come back after being fenced: with all of the member's data
+    epoch > 0       stay alive; fields that have not changed since the last heartbeat may be left out (null, -1)
     epoch -1        leave
     epoch -2        leave for a while: a static member that comes back soon, under another member id
 
 An answer has the member's assignment if it has changed since the last answer. It also has it if the member sends all
-its data, because then the last answer was probably lost. v1 added patterns, and member ids that clients make.
+its data, because then the last answer was probably lost. v1 added patterns, and member ids that clients generate.
 """
 
 from __future__ import annotations

@@ -23,10 +23,10 @@ LEAVE_EPOCH: Final = -1
 LEAVE_STATIC_EPOCH: Final = -2
 
 Partitions: TypeAlias = Mapping[bytes, frozenset[int]]
-"""Partitions by topic id; no set is empty. Never changed once made."""
+"""Partitions by topic id; no set is empty. Never modified."""
 
 Owned: TypeAlias = Mapping[bytes, Mapping[int, int]]
-"""Partitions by topic id, each with the epoch in which the member got it; none is empty. Never changed once made."""
+"""Partitions by topic id, each with the epoch in which the member got it; no topic is empty. Never modified."""
 
 NO_PARTITIONS: Final[Partitions] = {}
 NONE_OWNED: Final[Owned] = {}
@@ -104,7 +104,7 @@ class ConsumerMember:
         return replace(self, epoch=epoch, previous_epoch=self.epoch)
 
     def owns(self, topic_id: bytes, partition: int) -> int | None:
-        """The epoch at which it got this partition. None if it does not own it, not even until it gives it back."""
+        """The epoch at which it got this partition, or None if the partition is neither assigned nor being revoked."""
         epoch = self.assigned.get(topic_id, {}).get(partition)
         return self.revoking.get(topic_id, {}).get(partition) if epoch is None else epoch
 

@@ -1,4 +1,4 @@
-"""Patterns in a group's subscriptions: which topics they match, and when to look again.
+"""Patterns in a group's subscriptions: which topics they match, and when to match them again.
 
 A new pattern is matched against all topic names (see `patterns`) during the heartbeat that brings it, so the member
 gets its partitions at once. (Apache Kafka matches it later, and the member waits for its second heartbeat.) The group's

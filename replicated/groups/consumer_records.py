@@ -133,7 +133,7 @@ def pattern_tombstone(group_id: str, pattern: str) -> Record:
 
 
 def old_subscription_metadata_tombstone(group_id: str) -> Record:
-    """Removes the record about topics that a Kafka before 4.1 has written."""
+    """Removes the record about topics that Kafka wrote before 4.1."""
     return Record(ConsumerGroupPartitionMetadataKey(group_id=group_id), None)
 
 

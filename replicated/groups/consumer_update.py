@@ -124,9 +124,10 @@ class MemberUpdate:
 
 
 def may_assign(group: ConsumerGroup, config: ConsumerConfig, now_ms: int) -> bool:
-    """Whether the assignment interval has passed since the last target. An interval of 0 always has.
+    """Whether the assignment interval has passed since the last target. Always True if the interval is 0.
 
-    If the last target seems to be from the future, its coordinator's clock was wrong, and nobody waits for it.
+    If the last target seems to be from the future, its coordinator's clock was wrong, and the interval counts as
+    passed.
     """
     last_ms, interval_ms = group.assignment_timestamp_ms, config.assignment_interval_ms.value
     return not last_ms or not interval_ms or not last_ms <= now_ms < last_ms + interval_ms

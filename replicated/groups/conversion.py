@@ -1,9 +1,9 @@
-"""Changes the type of a group while its members go on (KIP-848, online upgrade and downgrade).
+"""Changes the type of a group while its members keep running (KIP-848, online upgrade and downgrade).
 
 Upgrade: when a member of the new protocol joins a classic group of consumers, the same decision makes it a consumer
 group. The group's generation becomes its epoch. The leader's assignments become the members' current and target
-assignments. The members go on with the classic protocol, and learn of new assignments as of a rebalance. Members that
-were waiting for a rebalance to end are told to join again.
+assignments. The members keep using the classic protocol, and see each new assignment as a rebalance. Members that were
+waiting for a rebalance to end are told to join again.
 
 Downgrade: when the last member of the new protocol leaves, or is replaced by a static member of the classic one, the
 group becomes classic again. The members' targets become their assignments, and the group rebalances.

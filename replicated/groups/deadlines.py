@@ -1,7 +1,7 @@
-"""Deadlines by key, in one heap. Moving a deadline back, as each heartbeat does, costs O(1).
+"""Deadlines by key, in one heap. Postponing a deadline, as each heartbeat does, costs O(1).
 
-The heap holds for each key one entry that is never later than the key's deadline. An entry that comes up too early is
-put back at its true time; one whose key is gone is dropped.
+For each key the heap holds one entry, which is never later than the key's deadline. An entry that comes up too early is
+put back at its real time. An entry whose key is gone is dropped.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ K = TypeVar("K", bound=Hashable)
 
 
 class Deadlines(Generic[K]):
-    """Times in seconds of one clock, by key. Pure."""
+    """Deadlines by key, in seconds on a single clock. Pure."""
 
     def __init__(self) -> None:
         self._times: dict[K, float] = {}

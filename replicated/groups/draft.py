@@ -33,7 +33,7 @@ class Draft:
         self.answers.append((waiter, response))
 
     def tell(self, event: GroupEvent) -> None:
-        """Pass on this event once the decision is committed. Otherwise it has not happened."""
+        """Pass on this event once the decision is committed. If it never is, the event is dropped."""
         self.answer(OnceWaiter(self._listener, _ignore), event)
 
     def decision(self, *, atomic: bool = True) -> Decision:

@@ -1,8 +1,8 @@
 """Reads and writes the parts of JoinGroup and SyncGroup that are normally for classic members only. A coordinator needs
 them when a group has members of both protocols (KIP-848), and to know which topics a classic group reads.
 
-Both begin with an int16, the version. If the version is newer than ours, the data is read as our newest version, with
-which it begins. Functions raise `MalformedMessage`.
+Both begin with an int16, the version. If the version is newer than ours, the data is read as our newest version, which
+is a prefix of it. Functions raise `MalformedMessage`.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ def write_assignment(partitions: Partitions, metadata: bytes, image: MetadataIma
 def subscribed_topics(subscriptions: Iterable[bytes | None]) -> frozenset[str] | None:
     """All topics in the subscriptions of these consumers; None if one of them cannot be read.
 
-    Read as version 0, with which each later version begins.
+    Reads them as version 0, which is a prefix of every later version.
     """
     topics: set[str] = set()
     for subscription in subscriptions:

@@ -1,7 +1,6 @@
 """Events of groups, for metrics and the log.
 
-Events are sent when the decision is made, a moment before it is durable. If the append fails, an event was sent for a
-change that never happened. It is sent again with the next decision.
+An event is sent once its decision is committed (`Draft.tell`). If the decision fails, the event is dropped.
 """
 
 from __future__ import annotations

@@ -21,7 +21,7 @@ CheckPartition: TypeAlias = Callable[[str, bytes, int], None]
 @dataclass(frozen=True, slots=True)
 class Caller:
     """The sender of a request: its client id and host, which DescribeGroups shows, and the version of the request.
-    `may_see` returns whether it may know of a topic. Patterns match no others.
+    `may_see` returns whether the sender may see a topic. Patterns match only those topics.
     """
 
     client_id: str

@@ -18,9 +18,7 @@ _DEAD: Final = "Dead"
 def list_groups(
     groups: Iterable[Group], states: Sequence[str], types: Sequence[str]
 ) -> list[ListGroupsResponse.ListedGroup]:
-    """The groups in one of these states and of one of these types, by default all. Upper and lower case do not
-    matter.
-    """
+    """The groups in one of these states and of one of these types, by default all. Case is ignored."""
     wanted_states = {state.lower().strip() for state in states}
     wanted_types = {name.lower() for name in types}
     return [

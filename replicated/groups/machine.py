@@ -95,9 +95,9 @@ class GroupCoordinator:
             config.consumer, self.groups, image, self._deadlines, self._rebalances, new_member_id
         )
         self._contact_until = 0.0
-        """After the broker has stood still, clients have until then to make contact."""
+        """After the broker has stalled, clients have until this time to make contact."""
         self._expiry_at = inf
-        """The time of the next check for expired offsets. None until everything is loaded."""
+        """The time of the next check for expired offsets. Infinity until everything is loaded."""
 
     def __str__(self) -> str:
         return f"{len(self.groups)} groups, {len(self.offsets)} offsets"
@@ -183,7 +183,7 @@ class GroupCoordinator:
         """OffsetCommit. The topics and partitions exist, and the topics have names and ids."""
         group = self.groups.get(request.group_id)
         check = offsets_commit.check_commit(request, group, caller.version)
-        # If a client gave up its membership while the broker stood still, its last commit may still arrive.
+        # If a client gave up its membership while the broker was stalled, its last commit may still arrive.
         if isinstance(group, ClassicGroup) and now >= self._contact_until:
             self._members.committed(group, request.member_id, now)
         return offsets_commit.commit(request, check, self._config, waiter, Draft(now, now_ms, self._tell))
@@ -277,14 +277,14 @@ class GroupCoordinator:
             self._rebalances.start(group, draft)
 
     def on_metadata(self, delta: MetadataDelta, image: MetadataImage, now: float, now_ms: int) -> Decision:
-        """The cluster's metadata have changed."""
+        """The cluster's metadata has changed."""
         draft = Draft(now, now_ms, self._tell)
         self.consumer.on_metadata(delta, image)
         deleted = delta.topics.deleted
         offsets_expiry.forget_topics(((topic.name, topic.id) for topic in deleted.values()), self.offsets, draft)
         return draft.decision(atomic=False)
 
-    # Replay, and the ends of a coordinator's life
+    # Replay, loading and closing
 
     def replay(self, records: Sequence[CoordinatorRecord], last_offset: int, epoch: int) -> None:
         """See `Machine`. If compaction has removed records, the offsets are too high, but their order is right."""
@@ -337,11 +337,11 @@ class GroupCoordinator:
         self._expiry_at = now + self._config.retention_check_interval
 
     def awaited(self) -> Mapping[Any, float]:
-        """See `CoordinatorMachine`. Returns the ends of the members' sessions."""
+        """See `CoordinatorMachine`. Returns the times at which the members' sessions expire."""
         return {key: ends for key, ends in self._deadlines.items() if key[0] in _SESSIONS}
 
     def goes_on(self, awaited: Mapping[Any, float], now: float) -> None:
-        """See `CoordinatorMachine`. Sessions keep their ends, but members get time to make contact."""
+        """See `CoordinatorMachine`. Sessions keep their expiry times, but members get time to make contact."""
         for key, ends in awaited.items():
             self._hurry(key, max(ends, now + CONTACT_SECONDS))
 
@@ -365,7 +365,7 @@ class GroupCoordinator:
         return Result([], [])
 
     def _hurry(self, key: DeadlineKey, time: float) -> None:
-        """Move later deadlines to this time."""
+        """Bring the deadline forward to this time, if it is later."""
         due = self._deadlines.get(key)
         if due is not None and time < due:
             self._deadlines.set(key, time)

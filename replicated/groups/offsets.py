@@ -2,12 +2,12 @@
 
 An offset that was committed outside a transaction counts at once. An offset in a transaction is pending until a marker
 in the log ends the transaction. Then it counts or is dropped. If a pending offset and another commit concern the same
-partition, the one with the later record in the log wins, whenever the marker comes. Compaction may have removed all
-other traces of their order.
+partition, the one with the later record in the log wins, no matter when the marker comes. Compaction may have removed
+all other traces of their order.
 
 A tombstone removes the committed offset and the pending ones.
 
-The store keeps a lower bound of the commit times in each group, so that expiry looks only at groups that may have old
+The store keeps a lower bound of the commit times in each group, so that expiry checks only groups that may have old
 offsets. It also keeps the groups that have offsets in each topic.
 """
 

@@ -1,8 +1,8 @@
 """Deletes committed offsets: by request, with their group or their topic, or because they are old.
 
-An offset is kept for `offsets.retention.minutes`. The time begins with its commit, or if the group has had members,
-when the last one leaves. Offsets of subscribed topics never expire. An offset that was committed with a retention time
-of its own (OffsetCommit v2 to v4) is kept for that time. A group without members is deleted with its last offset.
+An offset is kept for `offsets.retention.minutes`. The time counts from its commit or, if the group has had members,
+from when the last one left. Offsets of subscribed topics never expire. An offset that was committed with a retention
+time of its own (OffsetCommit v2 to v4) is kept for that time. A group without members is deleted with its last offset.
 """
 
 from __future__ import annotations

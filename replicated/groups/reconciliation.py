@@ -11,7 +11,7 @@ If the subscription has changed, topics that are no longer in it are taken away 
 Otherwise the member could get partitions of topics that it has just left.
 
 The step depends only on the member, its target, and the owners of partitions. The caller makes the record, and starts
-or stops the member's time for giving partitions back.
+or stops the member's revocation deadline.
 """
 
 from __future__ import annotations

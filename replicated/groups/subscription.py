@@ -1,10 +1,10 @@
 """The topics of a member of a consumer group: those that it names, and those that match its pattern.
 
 A subscription has only names. Their ids come from the cluster's image, and topics that do not exist are ignored until
-they do. The group keeps a hash of all topics that its members subscribe to (KIP-1101). After a change of the cluster it
-tells whether the group needs a new assignment, as leaders and ISRs change all the time. The hash covers everything that
-an assignor could use: names, ids, numbers of partitions, and the racks of their replicas. It differs from Apache
-Kafka's, but only the coordinator compares it.
+they do. The group keeps a hash of all topics that its members subscribe to (KIP-1101). Leaders and ISRs change all the
+time, and the hash shows whether a metadata change requires a new assignment. The hash covers everything that an
+assignor could use: names, ids, numbers of partitions, and the racks of their replicas. It differs from Apache Kafka's,
+but only the coordinator compares it.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ class MetadataHashes:
         self._topics: dict[str, tuple[Topic, bytes]] = {}
 
     def of(self, names: Iterable[str], image: MetadataImage) -> int:
-        """The hash of all these topics as a signed integer of 64 bits, or 0 if none of them exists."""
+        """The hash of all these topics as a signed 64-bit integer, or 0 if none of them exists."""
         found = [topic for name in sorted(names) if (topic := image.topics.by_name(name)) is not None]
         if not found:
             return 0

@@ -1,8 +1,8 @@
 """Matches names against a parsed pattern, with a nondeterministic automaton that becomes deterministic with use.
 
-A state leads to other states with a character, or without one; some of the latter only if an anchor holds. The matcher
-follows all states that a name can have reached. It remembers where a set of states leads with a character, so most
-characters cost one look-up. None costs more than the number of states.
+A transition between states either consumes a character or is empty. Some empty transitions require an anchor to hold.
+The matcher follows all states that a name can have reached. It remembers where a set of states leads with a character,
+so most characters cost one look-up. No character costs more than the number of states.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from barnabas.replicated.patterns.tree import Anchor, Choice, Node, Repeat, Sequ
 
 _MOST_STATES: Final = 10_000
 _MOST_REMEMBERED: Final = 200_000
-"""The number of states in everything that is remembered: a few MB."""
+"""The total number of states in the cache: a few MB."""
 _NOTHING: Final = CharSet()
 _NOWHERE: Final = -1
 

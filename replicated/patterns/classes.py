@@ -1,4 +1,4 @@
-"""The named character classes of patterns, and sets of characters in either case.
+"""The named character classes of patterns, and case-insensitive sets of characters.
 
 `\\d`, `\\s`, `\\w` and the POSIX classes have only ASCII characters, as in RE2. General categories come from Python's
 Unicode data, and are computed when a pattern first names one.

@@ -64,7 +64,7 @@ def initialize(
     missing.
     """
     if metadata is None:
-        # The epoch is before the first one, so the producer starts anew, whatever epoch it had.
+        # The epoch precedes the first one, so the producer starts from scratch, whatever epoch it had.
         metadata = TransactionMetadata(
             transactional_id=transactional_id,
             producer_id=_given(new_producer_id),

@@ -8,7 +8,7 @@ ends in two phases:
 
 These rules hold:
 
-- No marker leaves before its Prepare* is committed.
+- No marker is sent before its Prepare* is committed.
 - A new coordinator that finds Prepare* in the log sends all markers again, in its own epoch.
 - While an id is in Prepare*, nothing else happens to it.
 
@@ -51,7 +51,7 @@ from barnabas.replicated.transactions.metadata import (
 from barnabas.replicated.transactions.partitions import add_partitions, verify_partitions
 
 _RECORDS_AT_ONCE: Final = 1000
-"""Of one decision that is due."""
+"""The most aborts, and the most expired ids, that one periodic check writes."""
 _UNKNOWN: Final = (NO_PRODUCER_ID, NO_EPOCH, NO_EPOCH)
 
 
@@ -67,7 +67,7 @@ class TransactionCoordinator:
         take_producer_id: Callable[[], int | None],
     ) -> None:
         """`server_version` gives the level of `transaction.version` in the cluster, `take_producer_id` a new producer
-        id if there is one now.
+        id if one is available.
         """
         self.partition: Final = partition
         self._config: Final = config
@@ -76,11 +76,11 @@ class TransactionCoordinator:
         self._take_producer_id: Final = take_producer_id
         self._transactions: dict[str, TransactionMetadata] = {}
         self._ongoing: dict[str, None] = {}
-        """A set in the order of the beginnings."""
+        """Used as a set, in the order in which the transactions began."""
         self._last_epochs: dict[str, tuple[int, int, int]] = {}
         """By id, for a record that is being written: its producer id and epoch, and the epoch before."""
         self._unsent: deque[tuple[int, MarkerOrder]] = deque()
-        """Orders, with the offset that is to be committed first."""
+        """Orders, each with the offset that must be committed before it is sent."""
         self._serving = False
         self._coordinator_epoch = -1
         self._clocks: Final = Clocks()
@@ -185,7 +185,7 @@ class TransactionCoordinator:
     def _decide(
         self, changed: TransactionMetadata | None, waiter: Waiter | None = None, answer: object = None
     ) -> Decision:
-        """Write the new state, if there is one. Answer once everything is committed that the decision was based on."""
+        """Write the new state, if there is one. Answer once everything that the decision was based on is committed."""
         records: list[CoordinatorRecord] = []
         if changed is not None:
             records.append(changed.record())
@@ -194,7 +194,7 @@ class TransactionCoordinator:
         answers: list[Answer] = [] if waiter is None else [(waiter, answer)]
         return Result(records, answers)
 
-    # What is due by time
+    # Deadlines
 
     def next_deadline(self) -> float:
         """See `CoordinatorMachine`."""
@@ -203,7 +203,7 @@ class TransactionCoordinator:
         return min(self._next_abort, self._next_expiration) if self._ongoing else self._next_expiration
 
     def handle_deadline(self, now: float, now_ms: int) -> Decision:
-        """Abort transactions that took too long and fence their producers. Delete ids that were not used for long."""
+        """Abort transactions that took too long and fence their producers. Delete ids that have long been unused."""
         records: list[CoordinatorRecord] = []
         if self._clocks.have_parted(now, now_ms):
             self.woke(now)

@@ -24,8 +24,7 @@ NO_LEADER: Final = -1
 LeaderOf = Callable[[str, int], int | None]
 """The broker that leads a partition; NO_LEADER if none does now, None if there is no such partition."""
 
-# Either a later transaction is open there, so this one has ended, or the partition knows no transaction of the
-# producer.
+# Either a later transaction is open there, so this one has ended, or the partition has no transaction of this producer.
 _AS_GOOD_AS_WRITTEN: Final = frozenset(
     {
         ErrorCode.NONE,

@@ -37,7 +37,7 @@ NO_EPOCH: Final = -1
 NO_TIME: Final = -1
 MAX_EPOCH: Final = (1 << 15) - 1
 FIRST_VERSION_WITH_EPOCH_BUMP: Final = 2
-"""Of `transaction.version`."""
+"""A level of `transaction.version`."""
 
 TopicPartition = tuple[str, int]
 
@@ -70,7 +70,7 @@ class TransactionState(IntEnum):
 
     @property
     def may_expire(self) -> bool:
-        """Whether an id in this state may be deleted when it was not used for long."""
+        """Whether an id in this state may be deleted after a long time without use."""
         return self is TransactionState.EMPTY or self.is_complete
 
 
@@ -159,7 +159,7 @@ class TransactionMetadata:
         return version >= FIRST_VERSION_WITH_EPOCH_BUMP and is_exhausted(self.producer_epoch)
 
     def aborted_and_fenced(self, version: int, new_producer_id: int | None, now_ms: int) -> TransactionMetadata:
-        """PrepareAbort without a request of the producer, in an epoch that it never gets.
+        """PrepareAbort without a request from the producer, in an epoch that the producer never gets.
 
         `new_producer_id` is needed if `fencing_rotates` said so.
         """

@@ -1,4 +1,4 @@
-"""AddPartitionsToTxn and AddOffsetsToTxn: add partitions to a transaction, or tell a leader if it has one."""
+"""AddPartitionsToTxn and AddOffsetsToTxn: add partitions to a transaction, or verify them for a leader."""
 
 from __future__ import annotations
 
