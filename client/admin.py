@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Final, Self, Unpack
 
+from barnabas.client import topics_admin
 from barnabas.client.admin_types import (
     Append,
     BrokerDescription,
@@ -36,17 +37,11 @@ from barnabas.client.admin_types import (
 from barnabas.client.cluster import Cluster
 from barnabas.client.config_kinds import BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.metadata import TopicView
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place, list_offsets
 from barnabas.client.one_by_one import for_each
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.settings import settings_of
 from barnabas.protocol.acls import Acl, AclFilter
-from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.messages.create_partitions import CreatePartitionsRequest, CreatePartitionsResponse
-from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
-from barnabas.protocol.messages.delete_topics import DeleteTopicsRequest, DeleteTopicsResponse
-from barnabas.protocol.types import uuid_text
 
 if TYPE_CHECKING:
     from barnabas.client.delegation_tokens_admin import DelegationToken
@@ -130,82 +125,27 @@ class Admin:
 
     async def list_topics(self) -> list[TopicDescription]:
         """All topics, by name."""
-        view = await self.cluster.refresh(None)
-        return [_describe(view.topics[name]) for name in sorted(view.topics) if not view.topics[name].error]
+        return await topics_admin.list_topics(self.cluster)
 
     async def describe_topics(self, names: Iterable[str]) -> dict[str, TopicDescription | BrokerError]:
         """Describe these topics. A topic that does not exist has an error."""
-        wanted = list(names)
-        view = await self.cluster.refresh(wanted)
-        described: dict[str, TopicDescription | BrokerError] = {}
-        for name in wanted:
-            topic = view.topics.get(name)
-            code = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION if topic is None else topic.error
-            described[name] = BrokerError(code, f"topic {name}") if topic is None or code else _describe(topic)
-        return described
+        return await topics_admin.describe_topics(self.cluster, names)
 
     async def create_topics(
         self, topics: Iterable[NewTopic], *, validate_only: bool = False
     ) -> dict[str, CreatedTopic | BrokerError]:
         """Create topics, or with `validate_only` check whether that would work."""
-        new = CreateTopicsRequest
-        message = new(
-            timeout_ms=self._timeout_ms,
-            validate_only=validate_only,
-            topics=[
-                new.CreatableTopic(
-                    name=topic.name,
-                    num_partitions=-1 if topic.assignments else topic.partitions,
-                    replication_factor=-1 if topic.assignments else topic.replication_factor,
-                    assignments=[
-                        new.CreatableReplicaAssignment(partition_index=index, broker_ids=brokers)
-                        for index, brokers in enumerate(topic.assignments)
-                    ],
-                    configs=[new.CreatableTopicConfig(name=n, value=v) for n, v in topic.configs.items()],
-                )
-                for topic in topics
-            ],
-        )
-        response = await self.cluster.ask(message, CreateTopicsResponse)
-        return {
-            t.name: CreatedTopic(t.name, uuid_text(t.topic_id), t.num_partitions, t.replication_factor)
-            if t.error_code == 0
-            else BrokerError(t.error_code, f"topic {t.name}", t.error_message)
-            for t in response.topics
-        }
+        return await topics_admin.create_topics(self.cluster, topics, self._timeout_ms, validate_only=validate_only)
 
     async def delete_topics(self, names: Iterable[str]) -> dict[str, BrokerError | None]:
         """Delete topics with all their records."""
-        wanted = list(names)
-        message = DeleteTopicsRequest(
-            topics=[DeleteTopicsRequest.DeleteTopicState(name=name) for name in wanted],
-            topic_names=wanted,
-            timeout_ms=self._timeout_ms,
-        )
-        response = await self.cluster.ask(message, DeleteTopicsResponse)
-        return {r.name or "": _error(r.error_code, f"topic {r.name}", r.error_message) for r in response.responses}
+        return await topics_admin.delete_topics(self.cluster, names, self._timeout_ms)
 
     async def create_partitions(
         self, totals: Mapping[str, int], *, assignments: Mapping[str, Sequence[Sequence[int]]] | None = None
     ) -> dict[str, BrokerError | None]:
         """Increase each topic's partition count to the given total. `assignments` places the new partitions."""
-        new = CreatePartitionsRequest
-        placed = assignments or {}
-        message = new(
-            timeout_ms=self._timeout_ms,
-            topics=[
-                new.CreatePartitionsTopic(
-                    name=name,
-                    count=total,
-                    assignments=[new.CreatePartitionsAssignment(broker_ids=ids) for ids in placed[name]]
-                    if name in placed
-                    else None,
-                )
-                for name, total in totals.items()
-            ],
-        )
-        response = await self.cluster.ask(message, CreatePartitionsResponse)
-        return {r.name: _error(r.error_code, f"topic {r.name}", r.error_message) for r in response.results}
+        return await topics_admin.create_partitions(self.cluster, totals, assignments or {}, self._timeout_ms)
 
     async def describe_configs(self, kind: int, names: Iterable[str]) -> dict[str, list[ConfigValue] | BrokerError]:
         """Describe the settings of these resources.
@@ -554,11 +494,3 @@ class Admin:
         from barnabas.client import cluster_admin
 
         await cluster_admin.unregister_controller(self.cluster, controller)
-
-
-def _describe(topic: TopicView) -> TopicDescription:
-    return TopicDescription(topic.name, uuid_text(topic.topic_id), topic.internal, topic.partitions)
-
-
-def _error(code: int, what: str, message: str | None) -> BrokerError | None:
-    return BrokerError(code, what, message) if code else None
