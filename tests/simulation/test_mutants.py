@@ -2,10 +2,9 @@
 
 A seed is another run as soon as the code is another, so a bug that was found in some run may be found in another one
 now. `make mutants` looks for every bug in the run that showed it last and then in others, up to 200, over all cores,
-and fails where none shows it: some minutes in all. Every run of the tests looks for those that many runs show, in the
-known run and two more; where none of these shows one, that says nothing yet, and the test is skipped. What the quorum
-or replication shows by itself takes no time, and is looked for to the end each time. That a run is right without the
-bug, only `make mutants` makes sure of: other tests have such runs.
+and fails where none shows it: some minutes in all. `make test` searches in the same way for the quick ones: the bugs
+that many runs show, and those that the quorum or replication shows alone. Only `make mutants` also checks that the run
+passes without the bug.
 """
 
 from __future__ import annotations
@@ -14,12 +13,11 @@ import os
 from collections.abc import Iterator
 
 import pytest
-from tests.simulation.mutants.mutant import FEW, Mutant
+from tests.simulation.mutants.mutant import Mutant
 from tests.simulation.mutants.search import Search
 from tests.simulation.mutants.table import EVERY, MUTANTS
 
-COMMON = [mutant for mutant in MUTANTS if mutant.is_common]
-ALONE = [mutant for mutant in MUTANTS if mutant.alone is not None and not mutant.is_slow]
+QUICK = [mutant for mutant in MUTANTS if mutant.is_common or (mutant.alone is not None and not mutant.is_slow)]
 SEARCH = "test_a_broken_promise_is_found"
 looks_for_all = "BARNABAS_MUTANTS" in os.environ
 
@@ -42,15 +40,8 @@ def test_a_broken_promise_is_found(search: Search, mutant: Mutant) -> None:
 
 
 @pytest.mark.skipif(looks_for_all, reason="all deliberate bugs are looked for")
-@pytest.mark.parametrize("mutant", COMMON, ids=str)
-def test_a_common_bug_is_found_in_few_runs(mutant: Mutant) -> None:
-    if not any(map(mutant.failure, mutant.seeds(FEW))):
-        pytest.skip("not in these runs: `make mutants` looks further")
-
-
-@pytest.mark.skipif(looks_for_all, reason="all deliberate bugs are looked for")
-@pytest.mark.parametrize("mutant", ALONE, ids=str)
-def test_a_bug_of_one_part_is_found_in_the_simulation_of_that_part(mutant: Mutant) -> None:
+@pytest.mark.parametrize("mutant", QUICK, ids=str)
+def test_a_quick_bug_is_found(mutant: Mutant) -> None:
     assert any(map(mutant.failure, mutant.seeds()))
 
 

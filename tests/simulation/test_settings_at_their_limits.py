@@ -104,7 +104,9 @@ def apart(every: list[Try], size: int) -> Iterator[list[Try]]:
 
 
 def failure(settings: Mapping[str, str]) -> Exception | None:
-    """What went wrong in a life with these settings."""
+    """Why nodes refuse these settings, or the error of a life with them."""
+    if len(settings) > 1 and (said := mistakes(settings)):
+        return SettingsError(said)
     try:
         live(settings)
     except Exception as error:  # noqa: BLE001 - whatever it is, it is to be told with the settings
@@ -124,7 +126,8 @@ def failures(settings: Mapping[str, str]) -> dict[Try, str]:
     if len(settings) > 1:
         half = len(settings) // 2
         every = list(settings.items())
-        return failures(dict(every[:half])) | failures(dict(every[half:]))
+        if of_halves := failures(dict(every[:half])) | failures(dict(every[half:])):
+            return of_halves
     return dict.fromkeys(settings.items(), repr(error))
 
 

@@ -107,7 +107,7 @@ MUTANTS: Final = (
     Mutant(
         "a coordinator that stood still holds it against its members",
         (Patch(GroupCoordinator, "woke", nothing),),
-        seed=4,
+        seed=7,
         alone=standing_still.outlast,
     ),
 )

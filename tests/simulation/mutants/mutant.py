@@ -15,8 +15,6 @@ from tests.simulation.scenario import Scenario
 
 SEEDS: Final = 200
 """In so many seeds each has to be found."""
-FEW: Final = 3
-"""So many are looked at of a mutant that many runs show, each time that the tests run."""
 
 CRASHES: Final = ("process crash", "everything restarts", "partition", "one-way partition", "lost connections")
 STOPS: Final = ("orderly stop", "process crash", "host crash")
@@ -125,9 +123,9 @@ class Mutant:
             both_roles=self.both_roles,
         )
 
-    def seeds(self, most: int = SEEDS) -> list[int]:
+    def seeds(self) -> list[int]:
         """The one that is known, and then the first ones."""
-        return [self.seed, *(seed for seed in range(1, SEEDS + 1) if seed != self.seed)][:most]
+        return [self.seed, *(seed for seed in range(1, SEEDS + 1) if seed != self.seed)]
 
     def failure(self, seed: int, *, sound: bool = False) -> str | None:
         """What breaks in this run; `sound`: without the bug."""

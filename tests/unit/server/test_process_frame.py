@@ -26,7 +26,6 @@ def restore() -> Iterator[None]:
     thresholds = gc.get_threshold()
     yield
     gc.set_threshold(*thresholds)
-    gc.unfreeze()
     structlog.reset_defaults()
     structlog.contextvars.clear_contextvars()
 
@@ -142,5 +141,6 @@ def test_collector_pauses() -> None:
 
 
 def test_freeze() -> None:
+    existing: list[object] = []
     freeze_collector()
-    assert gc.get_freeze_count() > 0
+    assert not any(each is existing for each in gc.get_objects())
