@@ -18,8 +18,8 @@ run: $(VENV)/installed
 # SOAK=60 goes on with killing brokers and clients for so many seconds where transactions are to be exactly once
 # (tests/cluster/test_transactions.py, and in make interop tests/interop/clients/test_client_transactions.py), and with
 # killing schema registries (tests/cluster/test_registry_kill.py).
-# EXAMPLES=100 tries so many random inputs in each test that draws some, instead of 25.
-# WORKERS=n runs so many tests side by side, instead of twice as many as cores and one more: clusters mostly wait.
+# EXAMPLES=1000 tries this many random inputs in each property test, instead of 100.
+# WORKERS=n runs this many tests side by side. The default is two per core plus one, because clusters mostly wait.
 test: $(VENV)/installed-dev
 	$(SIDE_BY_SIDE) tests --ignore=tests/interop --ignore=tests/hosts
 

@@ -80,8 +80,11 @@ class Requests:
     @property
     def next_retry(self) -> float:
         """When the next destination may be asked again; infinity when none is backing off."""
-        waits = (entry.not_before for entry in self._destinations.values() if entry.not_before > -math.inf)
-        return min(waits, default=math.inf)
+        earliest = math.inf
+        for destination in self._destinations.values():
+            if -math.inf < destination.not_before < earliest:
+                earliest = destination.not_before
+        return earliest
 
     def _take(self, correlation: int) -> Message | None:
         message = self._in_flight.pop(correlation, None)

@@ -14,11 +14,11 @@ import forked
 
 pytest_plugins = ["side_by_side"]
 
-# Examples may take as long as the machine makes them: what is tested is what comes out. Each run draws others.
+# Examples have no deadline, because machines differ in speed. Each run draws new ones.
 settings.register_profile(
     "any machine",
     deadline=None,
-    max_examples=int(os.environ.get("EXAMPLES", "25")),
+    max_examples=int(os.environ.get("EXAMPLES", "100")),
     suppress_health_check=[HealthCheck.too_slow],
 )
 settings.load_profile("any machine")
@@ -38,12 +38,11 @@ def pytest_sessionstart(session: pytest.Session) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
-    """Thousands of tests are made, and all of them stay: to look for garbage among them takes a third of the time, and
-    later each look would go through them again.
-    """
+    """Hide the collected tests from the garbage collector. Scanning them would take a third of the time."""
     gc.disable()
     try:
         return (yield)
     finally:
         gc.freeze()
+        gc.set_threshold(50_000)
         gc.enable()

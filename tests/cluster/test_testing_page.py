@@ -37,6 +37,7 @@ django.setup()
 
 def run(project: Path, *command: str) -> str:
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST")}
+    environment["PYTEST_ADDOPTS"] = "-p no:trio -p no:hypothesispytest"  # only Barnabas' own tests need these
     ended = subprocess.run(command, cwd=project, env=environment, capture_output=True, text=True, check=False)
     assert ended.returncode == 0, ended.stdout + ended.stderr
     return ended.stdout

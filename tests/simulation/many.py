@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import multiprocessing
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
@@ -45,6 +46,8 @@ class Wish:
 
 
 def _run_quietly(wish: Wish, seed: int) -> Outcome:
+    gc.collect()
+    gc.freeze()  # the run's own collections then skip the imported modules
     return run_seed(seed, wish.scenario(seed))
 
 

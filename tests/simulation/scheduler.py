@@ -153,12 +153,10 @@ def run(seed: int, main: Callable[[], Awaitable[Any]]) -> Any:
 
 @contextmanager
 def rare_collections() -> Iterator[None]:
-    """Cyclic garbage is looked for seldom meanwhile, and not among what was there before: 7 % of the time."""
+    """Run the garbage collector less often, which saves 7 % of the time."""
     before = gc.get_threshold()
-    gc.freeze()
-    gc.set_threshold(_OBJECTS_BETWEEN_COLLECTIONS, 20, 100)
+    gc.set_threshold(_OBJECTS_BETWEEN_COLLECTIONS)
     try:
         yield
     finally:
         gc.set_threshold(*before)
-        gc.unfreeze()

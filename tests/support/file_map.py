@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import tokenize
 from functools import cache
 from pathlib import Path
 
@@ -20,7 +21,9 @@ generated message classes in `protocol/messages/`.
 @cache
 def first_line(path: Path) -> str:
     """What the module says of itself, up to the end of its first sentence or paragraph."""
-    docstring = ast.get_docstring(ast.parse(path.read_text(encoding="utf-8"))) or ""
+    with tokenize.open(path) as source:  # parsing whole modules would take seconds
+        first = next(tokenize.generate_tokens(source.readline))
+    docstring = ast.literal_eval(first.string) if first.type == tokenize.STRING else ""
     return " ".join(docstring.split("\n\n")[0].split())
 
 

@@ -28,11 +28,14 @@ _PROGRAM = Path(__file__).with_name("forking.py")
 
 
 @contextmanager
-def forking(environment: Mapping[str, str] | None = None) -> Iterator[socket.socket]:
-    """A process that forks others: pass this socket to `Process`. The environment may lead it to another release."""
+def forking(environment: Mapping[str, str] | None = None, *, many: bool = False) -> Iterator[socket.socket]:
+    """A process that forks others: pass this socket to `Process`. The environment may lead it to another release.
+
+    With `many`, it prepares for a few seconds longer, which pays off for hundreds of nodes.
+    """
     ours, theirs = socket.socketpair()
     with theirs:
-        command = [sys.executable, "-P", str(_PROGRAM), str(theirs.fileno())]
+        command = [sys.executable, "-P", str(_PROGRAM), str(theirs.fileno()), *(["--many"] if many else [])]
         process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, pass_fds=[theirs.fileno()])
     with process, ours:
         yield ours
@@ -43,7 +46,7 @@ def shared() -> socket.socket:
     """The one that serves all tests of this process, and of those that are forked from it."""
     until_the_end = ExitStack()
     atexit.register(until_the_end.close)
-    return until_the_end.enter_context(forking())
+    return until_the_end.enter_context(forking(many=True))
 
 
 class Process:

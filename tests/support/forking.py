@@ -1,4 +1,4 @@
-"""The process that `forked` lets fork others: `forking.py DESCRIPTOR`."""
+"""The process that forks others for `forked`: `forking.py DESCRIPTOR [--many]`."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import gc
 import importlib
 import json
 import os
+import pkgutil
 import signal
 import socket
 import struct
@@ -19,6 +20,8 @@ REQUEST: Final = b"f"
 the arguments of Python follow. The answers are the process id, and in the end the exit code.
 """
 NUMBER: Final = struct.Struct("!i")
+_NODE_PACKAGES: Final = ("barnabas.broker", "barnabas.controller", "barnabas.replicated")
+_NEWEST_VERSIONS: Final = 3
 _FILES: Final = {"barnabas.cli": "__main__.py", "barnabas.cli.lean": "lean.py"}
 
 
@@ -33,6 +36,8 @@ def main() -> None:
         importlib.import_module(module)
     importlib.import_module("barnabas.cli.node").preload()
     _warm_up()
+    if "--many" in sys.argv:
+        _prepare_everything()
     gc.collect()
     gc.freeze()  # what is there stays, and the memory of forked processes is shared for longer
     with socket.socket(fileno=int(sys.argv[1])) as requests:
@@ -55,6 +60,22 @@ def _warm_up() -> None:
             except SystemExit as end:
                 if end.code:
                     raise RuntimeError(f"{command}: exit code {end.code}") from end
+
+
+def _prepare_everything() -> None:
+    """Import and compile the code that nodes load on first use. That is a seventh of a node's work in a test."""
+    for name in _NODE_PACKAGES:
+        for module in pkgutil.walk_packages(importlib.import_module(name).__path__, f"{name}."):
+            importlib.import_module(module.name)
+    prepare = importlib.import_module("barnabas.protocol.codec").prepare
+    for name, module in list(sys.modules.items()):
+        for found in vars(module).values() if name.startswith("barnabas.") else ():
+            if isinstance(found, type) and found.__module__ == name:
+                _ = found.__init__  # a dataclass compiles its constructor on first access
+                if hasattr(found, "VERSIONS") and hasattr(found, "NAME"):
+                    first, last = found.VERSIONS
+                    for version in range(first, last + 1)[-_NEWEST_VERSIONS:]:
+                        prepare(found, version)
 
 
 def _serve(requests: socket.socket) -> list[str]:

@@ -45,6 +45,19 @@ def test_crashes():
 def test_after_it():
     pass
 """
+NOISY = """
+import os
+
+def pytest_runtest_makereport():
+    os.write(2, b"noise")
+"""
+NOTES_ITS_WORKER = """
+import time
+
+def test_notes(tmp_path):
+    open(tmp_path.parent.name, "w").close()
+    time.sleep(0.1)
+"""
 WAITS = """
 import time
 
@@ -71,6 +84,23 @@ def test_all_are_reported(tmp_path: Path) -> None:
     assert "what it printed" in output
     assert "At index 1 diff: 2 != 3" in output
     assert output.count("its worker ended before this test did") >= 2
+
+
+def test_output_between_tests_stays_off_the_terminal(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    with begin(tmp_path, f"--basetemp={tmp_path / 'base'}", conftest=NOISY, test_a=FAILS) as process:
+        process.communicate()
+    assert "noise" not in capfd.readouterr().err
+    assert "noise" in (tmp_path / "base" / "workers.stderr").read_text(encoding="utf-8")
+
+
+def test_only_one_worker_per_core_computes(tmp_path: Path) -> None:
+    cores = os.cpu_count() or 1
+    (tmp_path / "unit").mkdir()
+    files = {f"unit/test_{number}": NOTES_ITS_WORKER for number in range(4 * cores)}
+    with begin(tmp_path, "--workers", str(cores + 3), "--import-mode=importlib", **files) as process:
+        output, _ = process.communicate()
+    assert f"{len(files)} passed" in output
+    assert {path.name for path in tmp_path.glob("worker-*")} <= {f"worker-{number}" for number in range(cores)}
 
 
 def test_what_is_not_run_after_a_failure_is_not_lost(tmp_path: Path) -> None:

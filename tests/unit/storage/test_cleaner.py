@@ -235,7 +235,7 @@ STEPS = (
 
 
 @given(shape=SHAPES)
-@settings(max_examples=125, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=250, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 def test_what_is_left_is_what_the_twin_says(making, new_disk, shape):
     life = Life(making(new_disk()), shape)
     steps, weights = zip(*STEPS, strict=True)

@@ -50,7 +50,7 @@ class Twin:
         return (earlier[-1] if earlier else epoch), later[0]
 
 
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=300, deadline=None)
 @given(CHANGES, st.integers(-1, 9), OFFSETS)
 def test_the_cache_is_what_a_list_would_be(changes, epoch, offset):
     cache, twin = LeaderEpochs(), Twin()
