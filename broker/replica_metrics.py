@@ -40,7 +40,7 @@ def add_replica_metrics(metrics: Metrics, manager: ReplicaManager) -> None:
     )
     metrics.gauge(
         "barnabas_log_directory_free_bytes",
-        "What is free of it",
+        "Free space on the disk that has a log directory",
         lambda: {path: free for path, (_, free) in _space(manager).items()},
         ["directory"],
     )

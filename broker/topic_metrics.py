@@ -61,7 +61,7 @@ _METRICS: Final[tuple[tuple[str, str, str, Callable[[Topic], float]], ...]] = (
     (
         "counter",
         "refused_fetches",
-        "Consumers' questions for a partition that got an error, by topic",
+        "Partition fetches by consumers that got an error, by topic",
         lambda t: t.counts.refused_fetches,
     ),
     ("gauge", "replicas", "Replicas here, by topic", lambda t: len(t.sizes)),

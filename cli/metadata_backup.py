@@ -198,7 +198,7 @@ def _names_for_the_old() -> Iterator[str]:
 def _content(members: tarfile.TarFile, member: tarfile.TarInfo) -> bytes:
     file = members.extractfile(member)
     if file is None:
-        raise ValueError(f"{member.name} is no file")
+        raise ValueError(f"{member.name} is not a file")
     return file.read()
 
 

@@ -190,7 +190,7 @@ def _string(text: object, what: str) -> str:
     try:
         text.encode()
     except UnicodeEncodeError:
-        raise BadLine(f"{what} has half of a surrogate pair, which is no text") from None
+        raise BadLine(f"{what} has half of a surrogate pair, which is not valid text") from None
     return text
 
 

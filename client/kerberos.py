@@ -38,7 +38,7 @@ class Kerberos:
             )
             return context.step() or b""
         except GSSError as error:
-            raise SaslError(f"Kerberos gives no ticket: {error}") from None
+            raise SaslError(f"Could not get a Kerberos ticket: {error}") from None
 
     def answer(self, challenge: bytes) -> bytes | None:
         context = self._context

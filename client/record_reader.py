@@ -119,7 +119,7 @@ def read_records(batch: RecordBatch, position: Cursor) -> Iterator[ConsumerRecor
                     first = position.offset
                 tries += done >= LEAST
     except IndexError:
-        raise CorruptRecords(f"{count} records in a batch that ends before") from None
+        raise CorruptRecords(f"the batch is too short for its {count} records") from None
     if at != size:
         raise CorruptRecords(f"{size - at} bytes after the last of {count} records")
 

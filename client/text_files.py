@@ -84,7 +84,7 @@ def encoding_of(data: bytes) -> str:
 
 def _undecodable(data: bytes, encoding: str, error: UnicodeDecodeError) -> UnreadableText:
     if encoding != "utf-8":
-        reason = f"the file begins as {encoding[:6].upper()} and does not go on so; save it as UTF-8"
+        reason = f"the file starts as {encoding[:6].upper()}, but the rest is not; save it as UTF-8"
     else:
         reason = f"byte 0x{data[error.start]:02x} is not UTF-8; save the file as UTF-8"
     before = _LINE_END.sub("\n", data[: error.start].decode(encoding, "replace")).lstrip(BYTE_ORDER_MARK)

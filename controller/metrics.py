@@ -107,7 +107,7 @@ def add_controller_metrics(metrics: Metrics, driver: ControllerDriver, status: C
     )
     metrics.counter(
         "barnabas_balancer_moves_taken_back",
-        "Moves that the balancer took back here, because they could not end",
+        "Moves that the balancer cancelled here because they could not finish",
         lambda: balancer.taken_back,
     )
     metrics.gauge(

@@ -402,7 +402,7 @@ def _records(batch: RecordBatch, data: memoryview) -> Iterator[Record]:
                 timestamp = log_append_time
             yield Record(base_offset + delta, timestamp, key, value, headers)
     except IndexError:
-        raise CorruptRecords(f"{batch.records_count} records in a batch that ends before") from None
+        raise CorruptRecords(f"the batch is too short for its {batch.records_count} records") from None
     if position != size:
         raise CorruptRecords(f"{size - position} bytes after the last of {batch.records_count} records")
 

@@ -367,7 +367,7 @@ def _object(body: Json) -> dict[str, Json]:
 
 def _whole(found: Json) -> int:
     if not isinstance(found, int) or isinstance(found, bool) or found > MAX_VERSION:
-        raise RegistryError(422, f"{found!r} is no whole number up to {MAX_VERSION}")
+        raise RegistryError(422, f"{found!r} is not an integer up to {MAX_VERSION}")
     return found
 
 

@@ -245,13 +245,13 @@ def _object(text: bytes | None) -> dict[str, Any]:
 
 def _text(found: object) -> str:
     if not isinstance(found, str):
-        raise TypeError(f"{found!r} is no text")
+        raise TypeError(f"{found!r} is not a string")
     return found
 
 
 def _number(found: object) -> int:
     if not isinstance(found, int) or isinstance(found, bool):
-        raise TypeError(f"{found!r} is no whole number")
+        raise TypeError(f"{found!r} is not an integer")
     return found
 
 

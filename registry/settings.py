@@ -73,7 +73,7 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
         except ValueError:
             value = least - 1
         if value < least:
-            mistakes.append(f"{name}: {found[name]!r} is no whole number from {least} on")
+            mistakes.append(f"{name}: {found[name]!r} is not an integer of at least {least}")
         return value
 
     bootstrap = ",".join(each.rpartition("://")[2].strip() for each in found[f"{STORE}bootstrap.servers"].split(","))

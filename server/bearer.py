@@ -84,7 +84,7 @@ def _time(claims: Claims, name: str) -> float | None:
     if value is None:
         return None
     if isinstance(value, bool) or not isinstance(value, int | float) or not 0 <= value < 1e11:
-        raise BadToken(f"its {name} is no time")
+        raise BadToken(f"its {name} is not a time")
     return float(value)
 
 
@@ -100,7 +100,7 @@ def unsigned_claims(token: str) -> Claims:
         header, claims, signature = token.split(".")
         found = [json.loads(base64.urlsafe_b64decode(part + "=" * (-len(part) % 4))) for part in (header, claims)]
     except (ValueError, binascii.Error, RecursionError):
-        raise BadToken("it is no JWT") from None
+        raise BadToken("it is not a JWT") from None
     if not all(isinstance(each, dict) for each in found) or found[0].get("alg") != "none" or signature:
         raise BadToken("it is signed, or no JWT, and this listener takes unsigned tokens only")
     return dict(found[1])

@@ -139,7 +139,7 @@ def _rules_for_unsigned(own: BearerSettings) -> TokenRules:
     options = own.options()
     skew = options.get(_SKEW_OF_UNSIGNED, "0")
     if not skew.isdecimal():
-        raise own.mistake("sasl.jaas.config", f"{_SKEW_OF_UNSIGNED} is no number of milliseconds")
+        raise own.mistake("sasl.jaas.config", f"{_SKEW_OF_UNSIGNED} is not a number of milliseconds")
     return TokenRules(
         clock_skew=int(skew) / 1000,
         subject=options.get("unsecuredValidatorPrincipalClaimName", "sub"),

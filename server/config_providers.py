@@ -82,7 +82,7 @@ def _directory(parameters: Mapping[str, str], environment: Mapping[str, str]) ->
     def value(path: str, key: str) -> str:
         file = is_allowed(path) / key
         if file.parent != is_allowed(path):
-            raise ValueError(f"{key} is no name of a file in {path}")
+            raise ValueError(f"{key} is not the name of a file in {path}")
         try:
             return read_text(file).removesuffix("\n")  # most editors add one
         except OSError as error:

@@ -179,7 +179,7 @@ class Login:
         if self._user is None:
             raise RemoteProtocolError(f"{api} before the login")
         if now >= self._valid_until:
-            raise RemoteProtocolError(f"{api} after the end of the login (connections.max.reauth.ms)")
+            raise RemoteProtocolError(f"{api} after the login expired (connections.max.reauth.ms)")
 
     def choose(self, mechanism: str, *, bare: bool) -> ErrorCode:
         """The client names a mechanism. It may do so again to renew its login."""

@@ -60,7 +60,7 @@ def add_server_metrics(metrics: Metrics, server: Server) -> None:
         )
     metrics.gauge(
         "barnabas_certificate_end_seconds",
-        "When a listener's certificate ends, in seconds since 1970",
+        "When a listener's certificate expires, in seconds since 1970",
         server.certificate_ends,
         ["listener"],
     )

@@ -42,7 +42,7 @@ def add_unusable_settings_metric(metrics: Metrics, configs: Callable[[], Configs
     """The number of such settings now."""
     metrics.gauge(
         "barnabas_unusable_settings",
-        "Settings in the cluster's metadata that this node cannot use; the last good values count",
+        "Settings in the cluster's metadata that this node cannot use; the last good values stay in effect",
         lambda: sum(map(len, configs().unusable.values())),
     )
 

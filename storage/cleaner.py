@@ -157,7 +157,7 @@ class Cleaning:
         if self.is_stale:
             raise CleaningAborted(f"{self._log.directory} was truncated or given up while it was cleaned")
         if not self._log.config.compact:
-            raise CleaningAborted(f"{self._log.directory} is not to be compacted any more")
+            raise CleaningAborted(f"{self._log.directory} should no longer be compacted")
         if len(self._still_there(group)) < len(group):
             raise CleaningAborted(f"{self._log.directory} lost a segment that was being cleaned")
 

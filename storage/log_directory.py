@@ -89,7 +89,7 @@ class LogDirectory:
         try:
             self._check_owner(cluster_id, node_id)
             if directory_id not in (ZERO_UUID, self.directory_id):
-                raise WrongDirectory(f"{self.path} has another directory id than before: it is on another disk")
+                raise WrongDirectory(f"{self.path} has a new directory id, so it is on a different disk")
             self._lock = self.disk.lock(LOCK_FILE)
             self._read_checkpoints()
             self._take_clean_mark()

@@ -312,7 +312,7 @@ class ProducerStates:
         try:
             version, crc, count = _HEADER.unpack_from(data)
         except StructError:
-            raise CorruptSnapshot(f"{len(data)} bytes are no snapshot") from None
+            raise CorruptSnapshot(f"{len(data)} bytes are not a valid snapshot") from None
         if version != _VERSION:
             raise CorruptSnapshot(f"version {version}, not {_VERSION}")
         if crc != crc32c(memoryview(data)[_CRC_END:]):

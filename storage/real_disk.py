@@ -315,7 +315,7 @@ def _look_at(found: os.DirEntry[str]) -> Entry | None:
 
 
 def _broken_link(error: OSError) -> OSError:
-    return OSError(error.errno, "a link to something that is not there")
+    return OSError(error.errno, "a broken symbolic link")
 
 
 _fdatasync = getattr(os, "fdatasync", os.fsync)

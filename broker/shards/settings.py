@@ -65,7 +65,7 @@ def _bounded(settings: Settings, name: str) -> Bounded:
 def _mistakes(config: ConsumerConfig, settings: Settings) -> Iterator[str]:
     for name in sorted({*config.assignors} - {*ASSIGNOR_NAMES}):
         place, known = settings.place("group.consumer.assignors"), ", ".join(ASSIGNOR_NAMES)
-        yield f"{place}: group.consumer.assignors: {name} is not known here, but {known} are"
+        yield f"{place}: group.consumer.assignors: {name} is unknown; the known ones are {known}"
     if not config.assignors:
         yield f"{settings.place('group.consumer.assignors')}: group.consumer.assignors is empty"
     for name, bounded in (

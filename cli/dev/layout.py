@@ -256,7 +256,7 @@ class Layout:
             raise LayoutError(
                 f"{self.directory} holds a cluster made with --controllers {was['controllers']} "
                 f"--brokers {was['brokers']} --base-port {was['base_port']}{' --secure' if 'secure' in was else ''}; "
-                "start it so, choose another --dir, or begin anew with --fresh"
+                "use those options, choose another --dir, or start over with --fresh"
             )
         directories = {int(node): parse_uuid(text) for node, text in kept["voters"].items()}
         return Identity(kept["cluster_id"], directories, kept["formatted"])

@@ -119,8 +119,8 @@ def _almost_full(broker: int, disks: BrokerDisks) -> Iterator[Finding]:
             f"broker {broker}",
             f"has only {bytes_text(free.get(directory, 0))} free in {directory}",
             "it refuses records for the partitions in it, and producers try again",
-            "make room: delete or trim topics, shorten their retention, or enlarge the disk; producers then go on by "
-            "themselves",
+            "make room: delete or trim topics, shorten their retention, or enlarge the disk; producers then resume "
+            "on their own",
         )
 
 

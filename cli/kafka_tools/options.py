@@ -91,7 +91,7 @@ def topic_pattern(text: str | None, option: str = "--topic") -> re.Pattern[str]:
     try:
         return re.compile(".*" if text is None else text.replace(",", "|"))
     except re.error as error:
-        raise UsageError(f"{option} {text!r} is no regular expression: {error}") from None
+        raise UsageError(f"{option} {text!r} is not a regular expression: {error}") from None
 
 
 def good(answers: Mapping[K, V | BrokerError | ClientError]) -> dict[K, V]:

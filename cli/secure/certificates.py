@@ -46,7 +46,7 @@ class Authority:
         except ValueError as error:
             raise CommandError(f"the authority in {directory} cannot be used: {error}") from None
         if not isinstance(key, ec.EllipticCurvePrivateKey):
-            raise CommandError(f"{directory / _KEY_FILE} is no key that `barnabas secure init` has made")
+            raise CommandError(f"{directory / _KEY_FILE} is not a key made by `barnabas secure init`")
         self._key: Final = key
 
     @classmethod

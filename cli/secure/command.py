@@ -60,7 +60,7 @@ def init(
     say(f"     barnabas doctor --command-config {client}")
     if len(names) == 2:
         say("If one of two hosts is lost, the cluster stops. With three it goes on.")
-    say(f"Keep {directory / 'authority.key'} secret: its owner can let new nodes into the cluster.")
+    say(f"Keep {directory / 'authority.key'} secret: anyone who has it can add nodes to the cluster.")
 
 
 @app.command("renew")

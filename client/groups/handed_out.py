@@ -41,7 +41,7 @@ class HandedOut:
         if gone := self._gone:
             self.settle()
             names = ", ".join(f"{topic}-{number}" for topic, number in sorted(gone))
-            raise CommitFailed(ErrorCode.ILLEGAL_GENERATION, what, f"{names} went away since records were read of it.")
+            raise CommitFailed(ErrorCode.ILLEGAL_GENERATION, what, f"{names} was revoked after its records were read.")
 
     def settle(self) -> None:
         """All returned records were committed or given up."""

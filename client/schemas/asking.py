@@ -138,7 +138,7 @@ class _Node:
         try:
             port = parts.port or _PORTS[parts.scheme]
         except (KeyError, ValueError):
-            raise ConfigurationError(f"{url!r} is no address of a schema registry, such as http://host:8081") from None
+            raise ConfigurationError(f"{url!r} is not the URL of a schema registry, such as http://host:8081") from None
         if not parts.hostname:
             raise ConfigurationError(f"{url!r} has no host")
         self.address: Final = (parts.hostname, port)

@@ -133,7 +133,7 @@ def _decimal(value: str | float) -> Decimal:
     try:
         return Decimal(str(value))
     except InvalidOperation:
-        raise ValueError(f"{value!r} is no decimal") from None
+        raise ValueError(f"{value!r} is not a decimal") from None
 
 
 def _moment(text: str) -> datetime:

@@ -73,7 +73,7 @@ class ProtobufFormat:
         if isinstance(value, dict):
             value = ParseDict(value, message_type())
         elif self._hint is not None and not isinstance(value, self._hint):
-            raise ValueError(f"it is a {type(value).__name__}, and no {self._hint.__name__}")
+            raise ValueError(f"it is a {type(value).__name__}, not a {self._hint.__name__}")
         if self._head is None:
             raise ValueError(f"the schema has no message {self.name}")
         return self._head + bytes(value.SerializeToString())
@@ -84,7 +84,7 @@ class ProtobufFormat:
         if path is None:
             raise ValueError(f"the schema has no message at the place {place}")
         if self._hint is not None and path != _path(self._hint):
-            raise ValueError(f"it is a {path}, and no {self._hint.__name__}")
+            raise ValueError(f"it is a {path}, not a {self._hint.__name__}")
         try:
             return self._class(path).FromString(data[start:])
         except DecodeError as error:

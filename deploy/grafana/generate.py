@@ -87,12 +87,12 @@ NODES: Sequence[Panel] = (
     ),
     ("Requests", "reqps", {"{{api}}": _rate("barnabas_request_latency_seconds_count", "api")}),
     (
-        "Slowest hundredth of produces",
+        "Produce latency, p99",
         "s",
         {"{{instance}}": _quantile(0.99, "barnabas_request_latency_seconds", "instance", ',api="Produce"')},
     ),
     (
-        "Delay of the event loop, slowest hundredth",
+        "Delay of the event loop, p99",
         "s",
         {"{{instance}}": _quantile(0.99, "barnabas_event_loop_delay_seconds", "instance")},
     ),
@@ -145,22 +145,22 @@ QUORUM: Sequence[Panel] = (
     ("Epoch (rises with each election)", "none", {"epoch": "max(barnabas_quorum_epoch)"}),
     ("Leader", "none", {"node": "max(barnabas_quorum_leader)"}),
     (
-        "Time to commit a change, slowest hundredth",
+        "Time to commit a change, p99",
         "s",
         {"{{instance}}": _quantile(0.99, "barnabas_quorum_commit_seconds", "instance")},
     ),
     (
-        "Records that a controller is behind",
+        "Lag of controllers, in records",
         "none",
         {"{{instance}}": "scalar(max(barnabas_quorum_log_end_offset)) - barnabas_quorum_log_end_offset"},
     ),
     (
-        "Metadata that a broker is behind",
+        "Metadata lag of brokers",
         "none",
         {"{{instance}}": "scalar(max(barnabas_metadata_offset)) - barnabas_metadata_offset"},
     ),
     (
-        "Decisions of the controller, slowest hundredth",
+        "Decisions of the controller, p99",
         "s",
         {"{{instance}}": _quantile(0.99, "barnabas_controller_decision_seconds", "instance")},
     ),
@@ -196,7 +196,7 @@ TOPICS: Sequence[Panel] = (
         },
     ),
     (
-        "Partitions that one broker leads more than another",
+        "Leader imbalance between brokers",
         "none",
         {
             "{{topic}}": f"topk(20, max by (topic) (barnabas_topic_partitions_led{_OF})"
@@ -209,7 +209,7 @@ REGISTRY: Sequence[Panel] = (
     ("Requests", "reqps", {"{{route}}": _rate("barnabas_registry_requests_total", "route")}),
     ("Answers by status", "reqps", {"{{status}}": _rate("barnabas_registry_requests_total", "status")}),
     (
-        "Slowest hundredth of answers",
+        "Response time, p99",
         "s",
         {"{{route}}": _quantile(0.99, "barnabas_registry_request_seconds", "route")},
     ),
@@ -219,7 +219,7 @@ REGISTRY: Sequence[Panel] = (
         {"subjects": "max(barnabas_registry_subjects)", "schemas": "max(barnabas_registry_schemas)"},
     ),
     (
-        "Records that a node is behind",
+        "Lag of nodes, in records",
         "none",
         {"{{instance}}": "scalar(max(barnabas_registry_applied_offset)) - barnabas_registry_applied_offset"},
     ),

@@ -75,7 +75,7 @@ groups:
           histogram_quantile(0.99, sum by (instance, le) (rate(barnabas_request_latency_seconds_bucket{api="Produce"}[5m]))) > 0.5
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "One produce of a hundred takes over {{ $value }} s on {{ $labels.instance }}"}
+        annotations: {summary: "1% of produce requests take over {{ $value }} s on {{ $labels.instance }}"}
       - alert: BarnabasEventLoopBusy
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(barnabas_event_loop_delay_seconds_bucket[5m]))) > 0.1
         for: 5m
@@ -99,7 +99,7 @@ groups:
         expr: max(barnabas_unusable_settings) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $value }} settings cannot be used; the last good values count"}
+        annotations: {summary: "{{ $value }} settings cannot be used; the last good values stay in effect"}
       - alert: BarnabasConnectionsRefused
         expr: |
           sum by (instance) (increase(barnabas_connections_refused_total[10m]))
@@ -109,7 +109,7 @@ groups:
       - alert: BarnabasCertificateEnds
         expr: min by (instance, listener) (barnabas_certificate_end_seconds) - time() < 14 * 86400
         labels: {severity: warning}
-        annotations: {summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"}
+        annotations: {summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"}
       - alert: BarnabasHandlerFails
         expr: sum by (instance) (increase(barnabas_handler_failures_total[10m])) > 0
         labels: {severity: warning}

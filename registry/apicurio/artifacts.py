@@ -148,5 +148,5 @@ def read_text(found: dict[str, Json], name: str) -> str:
 
 def number_of(version: Json) -> int:
     if not (isinstance(version, str) and version.isascii() and version.isdigit() and len(version) < 11):
-        raise RegistryError(400, f"{version!r} is no version of this registry. They are numbers, as text")
+        raise RegistryError(400, f"{version!r} is not a version: this registry's versions are numbers")
     return int(version)

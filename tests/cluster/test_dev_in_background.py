@@ -71,7 +71,7 @@ def test_a_cluster_runs_on_until_it_is_stopped(tmp_path: Path) -> None:
         dev(tmp_path, "stop", "--all")
     assert "no `barnabas dev` runs on" in dev(tmp_path, "status", code=1)
     other = str(free_base_port(1, 1))
-    assert "or begin anew with --fresh" in dev(tmp_path, *shape, other, code=1)
+    assert "or start over with --fresh" in dev(tmp_path, *shape, other, code=1)
     dev(tmp_path, *shape, other, "--fresh")
     dev(tmp_path, "stop", "--all")
 

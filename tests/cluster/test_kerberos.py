@@ -59,7 +59,7 @@ def test_our_client(bootstrap: str, alice: Path) -> None:
 
 
 def test_a_service_that_does_not_exist(bootstrap: str, alice: Path) -> None:
-    with pytest.raises(AuthenticationFailed, match="Kerberos gives no ticket"):
+    with pytest.raises(AuthenticationFailed, match="Could not get a Kerberos ticket"):
         send(bootstrap, sasl_kerberos_service_name="other")
 
 

@@ -71,7 +71,7 @@ async def send(running: Cluster, directory: Path, password: str, seconds: float 
 def test_our_client_goes_on_when_its_login_ends(running: Cluster, directory: Path) -> None:
     assert trio.run(send, running, directory, "secret", 2 * REAUTH_MS / 1000)
     for node in running.brokers:
-        assert "after the end of the login" not in node.log.read_text()  # nodes have logged in again, too
+        assert "after the login expired" not in node.log.read_text()  # nodes have logged in again, too
 
 
 def test_a_wrong_password_is_told(running: Cluster, directory: Path) -> None:

@@ -330,7 +330,7 @@ class SimulatedDisk:
         if isinstance(entry, Folder):
             return Entry(name, True, 0)
         if entry in self.platter.unplugged:
-            return Entry(name, False, 0, OSError(errno.ENOENT, "a link to something that is not there"))
+            return Entry(name, False, 0, OSError(errno.ENOENT, "a broken symbolic link"))
         return Entry(name, False, len(entry.data))
 
     def exists(self, path: str) -> bool:

@@ -192,7 +192,7 @@ async def test_a_wanted_log_that_cannot_be_looked_at_takes_its_directory_offline
     await node.start(clean=False)
     (error,) = node.failures
     assert error.errno == errno.ENOENT
-    assert "t-0/partition.metadata" in str(error) or "t-0: a link" in str(error)
+    assert "t-0/partition.metadata" in str(error) or "t-0: a broken" in str(error)
     assert node.logs.online == []
 
 
@@ -203,7 +203,7 @@ async def test_a_log_that_was_set_aside_and_cannot_be_looked_at_is_not_made_anew
     (node.paths[0] / STRAY / "partition.metadata").symlink_to("nowhere")
     node.wanted = {("t", 0): OLD}
     await node.start()
-    assert ["partition.metadata: a link to something" in str(error) for error in node.failures] == [True]
+    assert ["partition.metadata: a broken symbolic link" in str(error) for error in node.failures] == [True]
     assert node.logs.online == []
 
 

@@ -225,7 +225,7 @@ def test_indexes(run: Run, tmp_path: Path) -> None:
         ("index", OffsetIndex.ENTRY.pack(2, 70)[:5], "the last entry has 5 of 8 bytes"),
         ("timeindex", TimeIndex.ENTRY.pack(T, 2) * 2, "entry 1 is not beyond"),
         ("txnindex", TransactionIndex.ENTRY.pack(0, 9, 8, 5, 9), "a transaction from 8 to 5"),
-        ("snapshot", b"\0\1rubbish", "no snapshot"),
+        ("snapshot", b"\0\1rubbish", "not a valid snapshot"),
     ],
 )
 def test_damaged_indexes(run: Run, tmp_path: Path, suffix: str, content: bytes, complaint: str) -> None:

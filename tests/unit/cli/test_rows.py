@@ -57,7 +57,7 @@ def test_one_table_however_it_is_written(tmp_path: Path, text: str, encoding: st
         (b"orders 0 20\n", ", line 1: 'orders 0 20' is not topic,partition,offset"),
         (b"topic,partition,old offset,new offset\n", "which column is the offset? There are 'old offset' and 'new"),
         (b"orders,0,20\n\xfcber,0,1\n", ", line 2, column 1: byte 0xfc is not UTF-8"),
-        (codecs.BOM_UTF16_LE + b"a", ", line 1, column 1: the file begins as UTF-16"),
+        (codecs.BOM_UTF16_LE + b"a", ", line 1, column 1: the file starts as UTF-16"),
     ],
 )
 def test_what_cannot_be_read_is_named_with_its_place(tmp_path: Path, data: bytes, complaint: str) -> None:

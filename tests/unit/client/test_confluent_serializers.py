@@ -165,7 +165,7 @@ def test_protobuf(url: str, confluent: SchemaRegistryClient, message: Any) -> No
         assert ProtobufDeserializer(type(message), None, reader)(ours, context(topic)) == message
     assert read(schemas.SchemaDeserializer(url, type(message)), ours) == message
     assert str(read(schemas.SchemaDeserializer(url), ours)) == str(message)
-    with pytest.raises(ValueError, match=f"it is a .*{topic}, and no Status"):
+    with pytest.raises(ValueError, match=f"it is a .*{topic}, not a Status"):
         read(schemas.SchemaDeserializer(url, type(Span().status)), ours)
 
 

@@ -20,7 +20,7 @@ def test_what_went_away_must_be_given_up_once() -> None:
     handed_out.add(("t", 0))
     handed_out.gone({("t", 0), ("t", 1)})
     handed_out.add(("t", 0))
-    with pytest.raises(CommitFailed, match="group g: ILLEGAL_GENERATION: t-0 went away"):
+    with pytest.raises(CommitFailed, match="group g: ILLEGAL_GENERATION: t-0 was revoked"):
         handed_out.check("group g")
     handed_out.check("group g")
 

@@ -45,7 +45,7 @@ def test_short_ones(data: bytes) -> None:
         (b"a\r\nbc\xe9", "line 2, column 3: byte 0xe9 is not UTF-8; save the file as UTF-8"),
         ("ß\xe9".encode()[:-1], "line 1, column 2: byte 0xc3 is not UTF-8"),
         (b"a\rb\0", "line 2, column 2: a zero byte"),
-        (codecs.BOM_UTF16_LE + "a\nbc".encode("utf-16-le") + b"x", "line 2, column 3: the file begins as UTF-16"),
+        (codecs.BOM_UTF16_LE + "a\nbc".encode("utf-16-le") + b"x", "line 2, column 3: the file starts as UTF-16"),
     ],
 )
 def test_the_place_of_what_is_no_text(data: bytes, complaint: str) -> None:
@@ -56,5 +56,5 @@ def test_the_place_of_what_is_no_text(data: bytes, complaint: str) -> None:
 
 def test_a_format_may_have_an_encoding_for_what_is_not_utf_8() -> None:
     assert decode_text("Zürich".encode("latin-1"), otherwise="latin-1") == "Zürich"
-    with pytest.raises(UnreadableText, match="begins as UTF-16"):
+    with pytest.raises(UnreadableText, match="starts as UTF-16"):
         decode_text(codecs.BOM_UTF16_LE + b"x", otherwise="latin-1")

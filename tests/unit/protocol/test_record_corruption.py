@@ -105,7 +105,7 @@ GOOD = bytes.fromhex("0c000000010100")  # length 6: attributes, two deltas, null
         (b"\x0e" + GOOD[1:], "7 bytes with 6 left"),
         (b"\x0a" + GOOD[1:], "ends 1 bytes after"),
         (bytes.fromhex("0c000000030100"), "length of -2"),
-        (bytes.fromhex("0c000000020100"), "ends"),
+        (bytes.fromhex("0c000000020100"), "too short for its"),
         (bytes.fromhex("0c0000008001010100"), "length of 64"),
         (bytes.fromhex("0c000000010101"), "-1 headers"),
         (bytes.fromhex("0c000000010108"), "4 headers in 0 bytes"),
@@ -115,8 +115,8 @@ GOOD = bytes.fromhex("0c000000010100")  # length 6: attributes, two deltas, null
         (bytes.fromhex("ffffffffff0100"), "longer than 5"),
         (bytes.fromhex("feffffff7f00"), "in a varint of 5 bytes"),
         (b"\x20\x00" + b"\xff" * 9 + b"\x7f" + b"\x00\x01\x01\x00" + b"\x00", "in a varint of 10 bytes"),
-        (b"", "ends before"),
-        (b"\x80", "ends before"),
+        (b"", "too short for its"),
+        (b"\x80", "too short for its"),
     ],
 )
 def test_a_malformed_record_is_corrupt(payload: bytes, reason: str) -> None:

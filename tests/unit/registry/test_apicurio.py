@@ -154,7 +154,7 @@ async def test_a_version_that_the_serializer_names(registry: Apicurio) -> None:
         assert (await registry.create("a", schema, version=version))["version"] == ("2" if "long" in schema else "1")
     assert (await registry.refused(CREATE, artifact("a", '"double"', version="9")))[0] == 422
     status, text = await registry.refused(CREATE, artifact("a", '"double"', version="1.0"))
-    assert (status, "They are numbers" in text) == (400, True)
+    assert (status, "versions are numbers" in text) == (400, True)
 
 
 async def test_errors_are_those_of_confluents_api(registry: Apicurio) -> None:

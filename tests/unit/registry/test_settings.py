@@ -31,7 +31,7 @@ def test_a_file_of_confluents_registry_is_understood() -> None:
     [
         ({"kafkastore.bootstrap.servers": ""}, "kafkastore.bootstrap.servers is required and is not set"),
         ({"kafkastore.topics": "x"}, "kafkastore.topics is not a known setting; did you mean kafkastore.topic?"),
-        ({"kafkastore.timeout.ms": "soon"}, "kafkastore.timeout.ms: 'soon' is no whole number from 1 on"),
+        ({"kafkastore.timeout.ms": "soon"}, "kafkastore.timeout.ms: 'soon' is not an integer of at least 1"),
         ({"schema.compatibility.level": "sideways"}, "schema.compatibility.level: 'SIDEWAYS' is none of"),
         ({"listeners": "localhost"}, "listeners: 'localhost' is not one address"),
         ({"barnabas.http.permissions.file": "rules"}, "barnabas.http.permissions.file needs barnabas.http.users.file"),

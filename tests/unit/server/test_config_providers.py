@@ -37,7 +37,7 @@ def test_the_three_places(place: Path) -> None:
         ("${file:DIR/secrets.properties:two}", "has no two"),
         ("${file:DIR/nothing:one}", "No such file"),
         ("${dir:DIR:three}", "No such file"),
-        ("${dir:DIR:../two}", "no name of a file in"),
+        ("${dir:DIR:../two}", "not the name of a file in"),
         ("${dir:/etc:passwd}", "/etc is not in allowed.paths"),
         ("${dir:DIR/../..:two}", "is not in allowed.paths"),
         ("${env:OTHER}", "no environment variable OTHER"),

@@ -52,7 +52,7 @@ def test_a_user_logs_in_again_before_the_login_ends() -> None:
         assert login.choose("PLAIN", bare=False) == ErrorCode.NONE
         assert login.answer(b"alice\0alice\0a b", now, 0.0) == (b"", Principal("alice"), 2.0)
     login.check("Produce", 12.9)
-    with pytest.raises(RemoteProtocolError, match="after the end of the login"):
+    with pytest.raises(RemoteProtocolError, match="after the login expired"):
         login.check("Produce", 13.0)
 
 

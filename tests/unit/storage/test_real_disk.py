@@ -148,7 +148,7 @@ def test_one_entry_that_cannot_be_looked_at_hides_no_other(disk, tmp_path):
         ("loop", False, 0),
     ]
     assert [entry.name for entry in entries if entry.problem] == ["gone", "loop"]
-    assert "a link to something that is not there" in str(entries[1].problem)
+    assert "a broken symbolic link" in str(entries[1].problem)
 
 
 def test_a_file_that_vanishes_during_a_scan_is_not_there(disk, tmp_path, monkeypatch):
@@ -170,7 +170,7 @@ def test_a_broken_link_is_not_an_absent_file(disk, tmp_path):
     (tmp_path / "link").symlink_to("nowhere")
     assert disk.exists("link")
     for look in (disk.read_file, disk.scan):
-        with pytest.raises(StorageError, match="link: a link to something that is not there"):
+        with pytest.raises(StorageError, match="link: a broken symbolic link"):
             look("link")
         assert not look("absent")
 
@@ -196,7 +196,7 @@ def test_a_log_with_a_segment_that_cannot_be_looked_at_is_not_opened(disk, tmp_p
     segment = tmp_path / "t-0" / "00000000000000000000.log"
     segment.rename(tmp_path / "elsewhere")
     segment.symlink_to("../unplugged")
-    with pytest.raises(StorageError, match=r"t-0/00000000000000000000\.log: a link to something that is not there"):
+    with pytest.raises(StorageError, match=r"t-0/00000000000000000000\.log: a broken symbolic link"):
         making(disk).log()
     segment.unlink()
     segment.symlink_to("../elsewhere")

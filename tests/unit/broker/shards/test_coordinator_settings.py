@@ -21,7 +21,7 @@ def test_the_nodes_settings() -> None:
 @pytest.mark.parametrize(
     ("values", "message"),
     [
-        ({"group.consumer.assignors": "range,org.example.Mine"}, "org.example.Mine is not known here"),
+        ({"group.consumer.assignors": "range,org.example.Mine"}, "org.example.Mine is unknown"),
         ({"group.consumer.session.timeout.ms": 1}, "is not between group.consumer.min.session.timeout.ms"),
         (
             {"group.consumer.heartbeat.interval.ms": 60_000, "group.consumer.max.heartbeat.interval.ms": 60_000},
