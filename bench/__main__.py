@@ -11,12 +11,14 @@ from __future__ import annotations
 import argparse
 import json
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from bench import benchmarks
 from bench.benchmarks import ALONE, ON_ONE_CLUSTER, ON_REQUEST, OVER_TLS, MemoryRun, more_brokers
 from bench.clusters import Start, barnabas, kafka
+from bench.loads import TooSlow
 from bench.moves import ReassignRun
 from bench.permissions import permissions
 from bench.python_clients import CLIENTS, python_clients
@@ -29,17 +31,22 @@ NAMES = ("embedded", *ON_ONE_CLUSTER, *ALONE, *ON_REQUEST)
 
 
 def run(name: str, start: Start, results: Results, only: list[str], seconds: float, gigabytes: float) -> None:
-    """The benchmarks that are wanted, on one system."""
+    """Run the chosen benchmarks on one system. If it is too slow for one, the remaining figures of that stay empty."""
 
-    def say(benchmark: str) -> None:
+    @contextmanager
+    def running(benchmark: str) -> Iterator[None]:
         print(f"{name}: {benchmark} ...", file=sys.stderr, flush=True)
+        try:
+            yield
+        except TooSlow as error:
+            print(f"{name}: {benchmark} is incomplete: {error}", file=sys.stderr, flush=True)
 
     shared = [each for each in ON_ONE_CLUSTER if each in only]
     if shared:
         with ready(start, results) as system:
             for each in shared:
-                say(each)
-                ON_ONE_CLUSTER[each](system, results)
+                with running(each):
+                    ON_ONE_CLUSTER[each](system, results)
     alone: dict[str, Callable[[Start, Results], None]] = {
         **ALONE,
         "more-brokers": more_brokers,
@@ -50,8 +57,8 @@ def run(name: str, start: Start, results: Results, only: list[str], seconds: flo
     }
     for each, measure in alone.items():
         if each in only:
-            say(each)
-            measure(start, results)
+            with running(each):
+                measure(start, results)
 
 
 def rows(results: dict[str, Results]) -> list[tuple[str, ...]]:

@@ -29,6 +29,7 @@ with embedded() as bootstrap:
     print(time.perf_counter() - began)
 """
 CLIENTS = (1, 10, 100, 500)
+KILLS = 7
 LOAD_SECONDS = 5.0
 SOON_DELETED = {
     "log.retention.bytes": str(1 << 28),
@@ -79,8 +80,13 @@ def consume(system: System, results: Results) -> None:
 
 
 def kill(start: Start, results: Results) -> None:
-    with ready(start, results) as system:
-        results["kill -9 of the leader: pause, s"] = loads.longest_pause(system.bootstrap, "kill", system.kill)
+    """Several kills, each in a new cluster. The pause depends on which brokers the client is connected to."""
+    pauses = []
+    for _ in range(KILLS):
+        with ready(start, results) as system:
+            pauses.append(loads.longest_pause(system.bootstrap, "kill", system.kill))
+    results["kill -9 of the leader: median pause, s"] = statistics.median(pauses)
+    results["kill -9 of the leader: pause, s"] = max(pauses)
 
 
 def connections(start: Start, results: Results) -> None:

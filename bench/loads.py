@@ -19,6 +19,10 @@ CHUNK = 2000
 ANY = -1
 
 
+class TooSlow(Exception):
+    """The cluster did not finish a load in time."""
+
+
 def settle() -> None:
     """Let the disk write what earlier loads left in the page cache: writers are slowed down once that is too much."""
     os.sync()
@@ -34,7 +38,7 @@ def create(bootstrap: str, topic: str, partitions: int = 1, replication: int = 3
         if len(found) == partitions and all(p.leader >= 0 and len(p.isrs) == replication for p in found):
             return time.monotonic() - began
         if time.monotonic() - began > TIMEOUT:
-            raise AssertionError(f"{topic} is not ready after {TIMEOUT:.0f} s")
+            raise TooSlow(f"{topic} is not ready after {TIMEOUT:.0f} s")
         time.sleep(0.005)
 
 
@@ -84,8 +88,11 @@ def produce(
         producer.poll(0)
     left = producer.flush(TIMEOUT)
     elapsed = time.monotonic() - began
-    if left or failures:
-        raise AssertionError(f"{left} records left, failures: {failures[:3]}")
+    if failures:
+        raise AssertionError(f"records failed: {failures[:3]}")
+    if left:
+        producer.purge()
+        raise TooSlow(f"{left} records were left after {TIMEOUT:.0f} s")
     if acks == "1" and not spread:
         wait_for_replicas(bootstrap, topics[0], sent)
     return sent * size / elapsed / 1e6
@@ -97,7 +104,7 @@ def wait_for_replicas(bootstrap: str, topic: str, records: int) -> None:
     until = time.monotonic() + TIMEOUT
     while sum(consumer.get_watermark_offsets(TopicPartition(topic, p), timeout=30)[1] for p in range(3)) < records:
         if time.monotonic() > until:
-            raise AssertionError(f"the followers of {topic} are not there after {TIMEOUT:.0f} s")
+            raise TooSlow(f"the followers of {topic} are not there after {TIMEOUT:.0f} s")
         time.sleep(0.1)
     consumer.close()
 
@@ -122,7 +129,7 @@ def consume(bootstrap: str, topic: str) -> tuple[float, int]:
             total += 1
             size += len(message.value() or b"")
         if time.monotonic() - began > TIMEOUT:
-            raise AssertionError(f"read {total} of {wanted}")
+            raise TooSlow(f"read {total} of {wanted}")
     elapsed = time.monotonic() - began
     consumer.close()
     return size / elapsed / 1e6, size
