@@ -7,7 +7,7 @@ without the listener does not exist for them.
 from __future__ import annotations
 
 import random
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 
 from barnabas.metadata.cluster import ClusterImage
 from barnabas.metadata.topics import PartitionImage
@@ -61,6 +61,14 @@ class ListenerView:
     def all_nodes(self) -> tuple[Node, ...]:
         """The live and the fenced brokers, in the order of their ids."""
         return tuple(self._endpoints.values())
+
+    def nodes_with(self, others: Set[int]) -> Sequence[Node]:
+        """The live brokers, and these others if they are registered."""
+        if not others:
+            return self.nodes
+        listed = {node.id: node for node in self.all_nodes if node.id in others}
+        listed |= {node.id: node for node in self.nodes}
+        return [listed[broker_id] for broker_id in sorted(listed)]
 
     def node(self, broker_id: int) -> Node | None:
         """A registered broker, fenced or not."""

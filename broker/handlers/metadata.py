@@ -9,7 +9,7 @@ have topic ids, requests must not. v12: topics may be asked for by id.
 from __future__ import annotations
 
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Final
 
 import trio
@@ -20,6 +20,7 @@ from barnabas.broker.listener_view import NO_NODE, ListenerView
 from barnabas.broker.metadata_cache import MetadataCache
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.topic_names import error_for_missing
+from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
 from barnabas.metadata.topics import PartitionImage, Topic
 from barnabas.protocol.errors import ErrorCode
@@ -29,6 +30,8 @@ from barnabas.server.dispatch import Handler, Request
 from barnabas.server.permissions.operations import NOT_ASKED, ON_CLUSTER, ON_TOPIC
 
 _FIRST_VERSION_BY_ID: Final = 12
+_ELECTION_SECONDS: Final = 0.6
+"""Enough for the controller's default grace period. No longer, because later responses on the connection wait too."""
 
 
 def make_handler(parts: BrokerParts) -> Handler:
@@ -63,10 +66,10 @@ class MetadataHandler:
         self._answers: dict[tuple[str, bool, bool, bool], _TopicAnswers] = {}
 
     async def handle_soon(self, request: Request[MetadataRequest]) -> None:
-        """Like `handle`, but lets the broker process all other pending input first. A broker that dies closes all its
-        connections at once, and a client may ask for the new leader before this broker has noticed.
+        """Like `handle`, but waits a moment for the successors of lost leaders, and for the topics that it creates.
 
-        If the request creates topics, the answer waits a moment for them.
+        The broker first processes all other pending input. A broker that dies closes all its connections at once, and a
+        client may ask for the new leader before this broker has noticed.
         """
         await trio.lowlevel.checkpoint()
         if self._turns_away(request):
@@ -77,7 +80,18 @@ class MetadataHandler:
             missing = self._missing_names(body, request.version)
             if missing:
                 await self._auto_creation.create(missing, Origin.of(request))
+        if self._lost_leaders():
+            with trio.move_on_after(_ELECTION_SECONDS):
+                await self._cache.wait_until(lambda image: not self._has_lost_leader(image, body))
         self.handle(request)
+
+    def _has_lost_leader(self, image: MetadataImage, body: MetadataRequest) -> bool:
+        """Whether a lost broker leads a partition that the request asks about."""
+        lost, topics = self._lost_leaders(), image.topics
+        asked: Iterable[Topic | None] = topics
+        if body.topics is not None:
+            asked = (topics.by_id.get(each.topic_id) or topics.by_name(each.name or "") for each in body.topics)
+        return any(partition.leader in lost for topic in asked for partition in topic or ())
 
     def _missing_names(self, body: MetadataRequest, version: int) -> list[str]:
         """The missing topics that the request names. Empty if the request is refused."""
@@ -140,7 +154,7 @@ class MetadataHandler:
         return MetadataResponse(
             brokers=[
                 MetadataResponse.MetadataResponseBroker(node_id=node.id, host=node.host, port=node.port, rack=node.rack)
-                for node in view.nodes
+                for node in view.nodes_with(self._lost_leaders())
             ],
             cluster_id=self._cluster_id,
             controller_id=view.controller_id(self._rng),

@@ -6,6 +6,7 @@ import random
 from typing import Any, cast
 
 import pytest
+import trio
 
 from barnabas.broker.handlers.describe_cluster import DescribeClusterHandler
 from barnabas.broker.handlers.describe_topic_partitions import DescribeTopicPartitionsHandler
@@ -164,7 +165,7 @@ def test_no_leader() -> None:
 
 
 def test_a_leader_that_seems_to_have_died_is_not_named() -> None:
-    """A client asks just after it has lost it: it is to ask again soon, and not to try that one for long."""
+    """A client asks just after it has lost it: it should ask again, and not keep trying that broker."""
     cluster = three_brokers()
     cluster.lost_leaders = frozenset({1})
     for version in (0, 5, 13):
@@ -174,6 +175,57 @@ def test_a_leader_that_seems_to_have_died_is_not_named() -> None:
     cluster.lost_leaders = frozenset()
     first = cluster.topics("a")[0].partitions[0]
     assert (first.leader_id, first.error_code) == (1, ErrorCode.NONE)
+
+
+def replace_broker_1(cluster: Cluster) -> None:
+    cluster.replay(
+        PartitionChangeRecord(partition_id=0, topic_id=TOPIC_A, leader=2, isr=(2,)),
+        BrokerRegistrationChangeRecord(broker_id=1, broker_epoch=1, fenced=FencingChange.FENCE),
+    )
+
+
+def asking(**topic: Any) -> Any:
+    """A request for one topic, or for all."""
+    topics = [MetadataRequest.MetadataRequestTopic(**topic)] if topic else None
+    return FakeRequest(MetadataRequest(topics=topics), 13, "PLAINTEXT")
+
+
+@pytest.mark.parametrize("topic", [{"name": "a"}, {"name": None, "topic_id": TOPIC_A}, {}], ids=["name", "id", "all"])
+async def test_the_answer_waits_for_the_successor_of_a_lost_leader(topic: Any, autojump_clock: object) -> None:
+    cluster, request = three_brokers(), asking(**topic)
+    cluster.lost_leaders = frozenset({1})
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(cluster.handler.handle_soon, request)
+        await trio.sleep(0.3)
+        replace_broker_1(cluster)
+    assert (trio.current_time(), request.answer.topics[0].partitions[0].leader_id) == (0.3, 2)
+
+
+async def test_the_answer_does_not_wait_long_for_a_successor(autojump_clock: object) -> None:
+    cluster, request = three_brokers(), asking(name="a")
+    cluster.lost_leaders = frozenset({1})
+    await cluster.handler.handle_soon(request)
+    assert trio.current_time() == 0.6
+    assert request.answer.topics[0].partitions[0].error_code == ErrorCode.LEADER_NOT_AVAILABLE
+
+
+@pytest.mark.parametrize("name", ["b", "unknown"])
+async def test_a_lost_leader_delays_no_answer_about_other_topics(name: str, autojump_clock: object) -> None:
+    cluster, request = three_brokers(), asking(name=name)
+    cluster.lost_leaders = frozenset({1})
+    await cluster.handler.handle_soon(request)
+    assert (trio.current_time(), request.answer.topics[0].name) == (0, name)
+
+
+def test_a_fenced_broker_is_listed_while_it_counts_as_lost_but_is_not_the_controller() -> None:
+    cluster = three_brokers()
+    cluster.lost_leaders = frozenset({1})
+    replace_broker_1(cluster)
+    answers = [cluster.ask(13, topics=[]) for _ in range(20)]
+    assert [node.node_id for node in answers[0].brokers] == [1, 2]
+    assert {answer.controller_id for answer in answers} == {2}
+    cluster.lost_leaders = frozenset()
+    assert [node.node_id for node in cluster.ask(13, topics=[]).brokers] == [2]
 
 
 def test_a_leader_without_the_listener() -> None:
