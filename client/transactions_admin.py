@@ -15,6 +15,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.connection import ConnectionLost
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import BrokerError, ClientError, ConfigurationError, TimedOut, check
+from barnabas.client.every_broker import ask_every_broker
 from barnabas.client.metadata import Node
 from barnabas.client.offsets import Place
 from barnabas.client.one_by_one import for_each, only
@@ -49,8 +50,8 @@ async def list_transactions(
         transactional_id_pattern=pattern,
     )
     found: dict[str, TransactionListing] = {}
-    for broker in sorted((await cluster.refresh()).nodes):
-        response = await _ask_until_loaded(cluster, message, broker)
+    responses = await ask_every_broker(cluster, message, ListTransactionsResponse, "the transactions")
+    for broker, response in responses.items():
         if response.unknown_state_filters:
             raise ConfigurationError(f"no transaction can be in state {', '.join(response.unknown_state_filters)}")
         for state in response.transaction_states:
@@ -58,20 +59,6 @@ async def list_transactions(
                 state.transactional_id, state.producer_id, state.transaction_state, broker
             )
     return [found[name] for name in sorted(found)]
-
-
-async def _ask_until_loaded(
-    cluster: Cluster, message: ListTransactionsRequest, broker: int
-) -> ListTransactionsResponse:
-    what = f"the transactions of broker {broker}"
-    backoff = cluster.backoff(what)
-    while True:
-        response = await cluster.ask(message, ListTransactionsResponse, broker=broker)
-        error = BrokerError(response.error_code, what)
-        if not response.error_code or not error.retriable:
-            check(response.error_code, what)
-            return response
-        await backoff.wait(error)
 
 
 async def describe_transactions(

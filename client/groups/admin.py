@@ -9,6 +9,7 @@ from barnabas.client.admin_types import GroupDescription, GroupListing, GroupMem
 from barnabas.client.cluster import Cluster
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import BrokerError, ClientError, check
+from barnabas.client.every_broker import ask_every_broker
 from barnabas.client.groups.assignors import Place
 from barnabas.client.groups.committed import OffsetAndMetadata, commit, fetch_committed
 from barnabas.client.groups.subscriptions import decode_assignment
@@ -33,15 +34,7 @@ async def list_groups(cluster: Cluster, *, states: Iterable[str] = (), types: It
     """All groups by name, gathered from all brokers. Empty filters match everything."""
     message = ListGroupsRequest(states_filter=states, types_filter=types)
     found: dict[str, GroupListing] = {}
-    for broker in sorted((await cluster.refresh()).nodes):
-        backoff = cluster.backoff(f"the groups of broker {broker}")
-        while True:
-            response = await cluster.ask(message, ListGroupsResponse, broker=broker)
-            error = BrokerError(response.error_code, f"the groups of broker {broker}")
-            if not response.error_code or not error.retriable:
-                break
-            await backoff.wait(error)
-        check(response.error_code, f"the groups of broker {broker}")
+    for response in (await ask_every_broker(cluster, message, ListGroupsResponse, "the groups")).values():
         for group in response.groups:
             found[group.group_id] = GroupListing(
                 group.group_id, group.group_type, group.group_state, group.protocol_type
