@@ -29,6 +29,7 @@ from barnabas.protocol.messages.offset_commit import OffsetCommitRequest
 from bench import loads
 from bench.clusters import Start, System, idle_cpu
 from bench.ready import Results, ready
+from bench.tls import client
 
 QUICK_JOINS: Final = {"group.initial.rebalance.delay.ms": "0"}
 PROTOCOLS: Final[tuple[GroupProtocol, ...]] = ("classic", "consumer")
@@ -65,7 +66,7 @@ def _join(bootstrap: str, group: str, protocol: str) -> float:
     began = time.monotonic()
     consumer = Consumer(
         {
-            "bootstrap.servers": bootstrap,
+            **client(bootstrap),
             "group.id": group,
             "group.protocol": protocol,
             "auto.offset.reset": "earliest",
@@ -209,7 +210,7 @@ def transactions(start: Start, results: Results) -> None:
 
 def _producer(bootstrap: str, transactional_id: str | None = None) -> Producer:
     settings: dict[str, str | int] = {
-        "bootstrap.servers": bootstrap,
+        **client(bootstrap),
         "enable.idempotence": True,
         "linger.ms": 5,
         "batch.size": 1 << 17,

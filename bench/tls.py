@@ -30,10 +30,10 @@ def encrypted() -> Iterator[None]:
 
 
 def client(bootstrap: str) -> dict[str, Any]:
-    """How librdkafka connects."""
+    """How librdkafka connects. It logs nothing: it would report every node that a benchmark kills or stops."""
     files = os.environ.get(_FILES)
     more = {} if files is None else {"security.protocol": "SSL", "ssl.ca.location": f"{files}/authority.pem"}
-    return {"bootstrap.servers": bootstrap, **more}
+    return {"bootstrap.servers": bootstrap, "log_level": 0, **more}
 
 
 def nodes() -> dict[str, str]:

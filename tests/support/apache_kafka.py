@@ -190,7 +190,7 @@ def write_files(layout: Layout) -> None:
         arguments = ["format", "-t", CLUSTER_ID, "-c", str(node.config_file)]
         if node.role == "controller":
             arguments += ["--initial-controllers", voters]
-        command = java("kafka.tools.StorageTool", *arguments, jvm=BRIEF_JVM)
+        command = java("kafka.tools.StorageTool", *arguments, jvm=BRIEF_JVM, log_level="ERROR")
         running.append(subprocess.Popen(command, stdout=subprocess.DEVNULL))
     for process in running:
         if process.wait(START_SECONDS):
