@@ -47,3 +47,9 @@ def test_a_quick_bug_is_found(mutant: Mutant) -> None:
 
 def test_every_bug_has_a_name_of_its_own() -> None:
     assert len({mutant.name for mutant in EVERY}) == len(EVERY)
+
+
+def test_every_bug_replaces_something_that_exists() -> None:
+    """Otherwise only `make mutants` would notice that the code has moved."""
+    patches = [(mutant, patch) for mutant in EVERY for patch in (*mutant.patches, *mutant.circumstances)]
+    assert [(mutant.name, patch.name) for mutant, patch in patches if not hasattr(patch.place, patch.name)] == []

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final
 
@@ -15,12 +15,11 @@ from barnabas.broker.metadata_loader import MetadataLoader
 from barnabas.broker.partition_leader import LeaderRole
 from barnabas.controller import broker_heartbeat, brokers, driver, isr, partition_change
 from barnabas.controller import configs as controller_configs
-from barnabas.controller.election import changes_without
 from barnabas.controller.handlers.envelope import EnvelopeHandler
 from barnabas.controller.partition_change import Election, Rules
 from barnabas.metadata import configs
 from barnabas.metadata.quotas import QuotasImage
-from barnabas.metadata.records import PartitionChangeRecord, UserScramCredentialRecord
+from barnabas.metadata.records import UserScramCredentialRecord
 from barnabas.metadata.topics import PartitionImage
 from barnabas.metadata.users import UsersImage
 from barnabas.protocol.types import ZERO_UUID
@@ -54,8 +53,8 @@ def _keep_eligible(
     return tuple(broker_id for broker_id in partition.replicas if broker_id in held)
 
 
-def _as_after_a_clean_stop(state: Any, broker_id: int) -> Iterator[PartitionChangeRecord]:
-    return changes_without(state, broker_id)
+def _as_after_a_clean_stop(original: Callable[..., Any], *args: Any, clean: bool) -> Any:
+    return original(*args, clean=True)
 
 
 def _wait_for_all_commits(original: Callable[..., Any], *args: Any) -> Any:
@@ -157,7 +156,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "a broker that crashed counts as one that stopped",
-        (Patch(brokers, "changes_after_unclean_shutdown", _as_after_a_clean_stop),),
+        (wrapped(brokers, "changes_with_incarnation", _as_after_a_clean_stop),),
         seed=7,
         kinds=("host crash", "orderly stop"),
         replicas=(2, 2),

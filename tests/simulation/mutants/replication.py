@@ -9,6 +9,7 @@ from weakref import WeakKeyDictionary
 from tests.simulation.mutants import alone
 from tests.simulation.mutants.mutant import DIVERGING, Mutant, Patch, always, nothing, wrapped
 
+from barnabas.broker import pending_fetch
 from barnabas.broker.fetcher import Fetched, FetchedPartition
 from barnabas.broker.fetcher_task import LeaderFetcher
 from barnabas.broker.partition import NO_EPOCH, Partition
@@ -89,7 +90,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "followers of other leader epochs are believed",
-        (wrapped(Partition, "check", _serve_any_epoch), Patch(Partition, "diverging_epoch", nothing)),
+        (wrapped(Partition, "check", _serve_any_epoch), Patch(pending_fetch, "diverging_epoch", nothing)),
         seed=5,
     ),
     Mutant(
