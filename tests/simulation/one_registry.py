@@ -73,6 +73,19 @@ def play_registry(script: Callable[[Cluster, ClientCluster, trio.Nursery], Await
     play(seed, main, controllers=1, brokers=1, settings=ONE_BROKER)
 
 
+def read_after_a_change(seed: int) -> None:
+    """Violation if the node that has answered a change does not show it yet."""
+
+    async def script(cluster: Cluster, client: ClientCluster, nursery: trio.Nursery) -> None:
+        node = Node()
+        await node.start(client, nursery)
+        given = await node.register("A")
+        if not node.reader.state.with_id(".", given):
+            raise Violation(f"the node gave out id {given}, and does not know it")
+
+    play_registry(script, seed)
+
+
 def lose_an_answer(seed: int) -> None:
     """Violation if a change happens twice because the answer to its commit was lost."""
     commit, lost = Producer.commit_transaction, list[int]()

@@ -9,6 +9,10 @@ def test_no_id_is_given_out_twice() -> None:
     registry.run_seed(1, seconds=5.0)
 
 
+def test_a_node_shows_a_change_that_it_has_answered() -> None:
+    one_registry.read_after_a_change(1)
+
+
 def test_a_commit_whose_answer_is_lost_happens_once() -> None:
     one_registry.lose_an_answer(1)
 

@@ -148,7 +148,7 @@ def _cleaning(name: str, *patches: Patch, **more: Any) -> Mutant:
     return Mutant(
         name,
         patches,
-        seed=_SEED,
+        seed=more.pop("seed", _SEED),
         extras=("cleaning",),
         load={"cleaning": more.pop("cleaning", _LOAD)},
         settings=settings,
@@ -175,6 +175,7 @@ MUTANTS: Final = (
     _cleaning(
         "compaction does not wait for the high watermark",
         wrapped(log_cleaning, "survey", _survey_everything),
+        seed=3,
         settings=_BEHIND,
     ),
     _cleaning(

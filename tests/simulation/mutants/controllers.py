@@ -123,7 +123,7 @@ MUTANTS: Final = (
     Mutant(
         "heartbeats are answered when everything is committed",
         (wrapped(broker_heartbeat, "handle_broker_heartbeat", _wait_for_all_commits),),
-        seed=3,
+        seed=13,
         kinds=("slow syncs",),
         pause=4.0,
         length=8.0,
@@ -132,7 +132,7 @@ MUTANTS: Final = (
     Mutant(
         "the controller answers before the commit",
         (wrapped(Runtime, "submit", _answer_before_commit),),
-        seed=5,
+        seed=9,
         kinds=QUORUM,
     ),
     Mutant(

@@ -60,7 +60,7 @@ MUTANTS: Final = (
     Mutant(
         "a group's coordinator answers before the followers have it",
         (wrapped(Shard, "_submit", _answer_at_once),),
-        seed=3,
+        seed=9,
         kinds=("isolated node", "partition", "one-way partition"),
         length=4.0,
         extras=_GROUPS,

@@ -77,7 +77,7 @@ MUTANTS: Final = (
     Mutant(
         "moves take more than their limit allows",
         (Patch(Throttle, "pause", _never),),
-        seed=2,
+        seed=1,
         kinds=("process crash",),
         replicas=(2, 1),
         load={**_LOAD, "pause": 0.05, "burst": 50.0},

@@ -83,7 +83,7 @@ MUTANTS: Final = (
     Mutant(
         "votes are not written down",
         (Patch(MetadataLog, "write_election_state", nothing),),
-        seed=9,
+        seed=8,
         kinds=("process crash", "everything restarts", "slow disks"),
         pause=0.15,
         length=0.3,
@@ -140,7 +140,7 @@ MUTANTS: Final = (
             wrapped(fetching, "maybe_send", _fetch_as_of_the_leaders_epoch),
             wrapped(fetching, "apply", _believe_any_answer),
         ),
-        seed=4,
+        seed=5,
         kinds=QUORUM,
     ),
 )

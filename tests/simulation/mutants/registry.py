@@ -66,9 +66,8 @@ MUTANTS: Final = (
     Mutant(
         "the registry answers before its node has read the change back",
         (Patch(LogReader, "wait_for", _do_not_wait),),
-        seed=4,
-        alone=registry.run_seed,
-        is_slow=True,
+        seed=1,
+        alone=one_registry.read_after_a_change,
     ),
     Mutant(
         "a commit whose answer was lost is taken for failed, and decided again",

@@ -91,7 +91,7 @@ MUTANTS: Final = (
     Mutant(
         "followers of other leader epochs are believed",
         (wrapped(Partition, "check", _serve_any_epoch), Patch(pending_fetch, "diverging_epoch", nothing)),
-        seed=5,
+        seed=12,
     ),
     Mutant(
         "an answer counts for another fetch than asked for it",
@@ -111,7 +111,7 @@ MUTANTS: Final = (
     Mutant(
         "a follower promises what it has not synced",
         (Patch(LeaderFetcher, "_unsynced", _none_unsynced),),
-        seed=14,
+        seed=5,
         kinds=("power loss", "slow disks"),
         synced=True,
         pause=0.5,

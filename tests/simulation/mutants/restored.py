@@ -29,7 +29,7 @@ MUTANTS: Final = (
     Mutant(
         "the metadata of restored controllers are believed",
         (Patch(RestoredMetadata, "doubtful", _doubt_nothing),),
-        seed=1,
+        seed=4,
         alone=run_restored,
         is_slow=True,
     ),

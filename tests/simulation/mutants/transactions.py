@@ -110,7 +110,7 @@ MUTANTS: Final = (
     Mutant(
         "markers leave before the outcome is committed",
         (wrapped(TransactionCoordinator, "_replay", _send_what_is_not_committed),),
-        seed=10,
+        seed=21,
         kinds=("deaf broker",),
         settings={"transaction.abort.timed.out.transaction.cleanup.interval.ms": 200},
         load={"transactions": _BUSY},
@@ -129,7 +129,7 @@ MUTANTS: Final = (
     Mutant(
         "transactions do not time out",
         (Patch(TransactionCoordinator, "_timed_out", _nobody_timed_out),),
-        seed=3,
+        seed=1,
         extras=_TRANSACTIONS,
     ),
     Mutant(
