@@ -95,7 +95,7 @@ MUTANTS: Final = (
     Mutant(
         "a replica joins the ISR with deleted records",
         (wrapped(LeaderRole, "_maybe_expand", _whatever_it_begins_with),),
-        seed=5,
+        seed=17,
         kinds=("process crash",),
         replicas=(3, 1),
         load={"topic_pause": 0.3},

@@ -66,7 +66,7 @@ MUTANTS: Final = (
     Mutant(
         "the registry answers before its node has read the change back",
         (Patch(LogReader, "wait_for", _do_not_wait),),
-        seed=1,
+        seed=18,
         alone=one_registry.read_after_a_change,
     ),
     Mutant(
