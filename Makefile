@@ -4,7 +4,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 PACKAGES := $(filter-out __pycache__,$(patsubst src/barnabas/%/,%,$(wildcard src/barnabas/*/)))
 SOURCES := $(PACKAGES) tests bench deploy
-# As pip does for what is not editable: without it, where nobody may write bytecode, each start compiles everything.
+# pip does not compile an editable install. If Python may not write bytecode, each start would then compile everything.
 COMPILE = $(BIN)/python -m compileall -q $(SOURCES)
 
 # pytest keeps what it compiled, though the environment may say no: each run would compile all tests anew.
@@ -15,16 +15,15 @@ SIDE_BY_SIDE = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -q --workers $(o
 run: $(VENV)/installed
 	$(BIN)/barnabas dev
 
-# SOAK=60 goes on with killing brokers and clients for so many seconds where transactions are to be exactly once
-# (tests/cluster/test_transactions.py, and in make interop tests/interop/clients/test_client_transactions.py), and with
-# killing schema registries (tests/cluster/test_registry_kill.py).
+# SOAK=60 lets the tests that kill brokers, clients and schema registries go on for this many seconds. These are
+# test_transactions.py and test_registry_kill.py in tests/cluster, and test_client_transactions.py in make interop.
 # EXAMPLES=1000 tries this many random inputs in each property test, instead of 100.
 # WORKERS=n runs this many tests side by side. The default is two per core plus one, because clusters mostly wait.
 test: $(VENV)/installed-dev
 	$(SIDE_BY_SIDE) tests --ignore=tests/interop --ignore=tests/hosts
 
-# The whole cluster under simulated time and faults: SEEDS=200 many, from FIRST=n on, or SEED=n one, with all that
-# happens; for 40 simulated seconds each, or SECONDS=600.
+# Runs whole clusters under simulated time and faults. SEEDS=200 FIRST=n runs 200 seeds from n on. SEED=n runs one, and
+# prints all that happens. A run lasts 40 simulated seconds, unless you set SECONDS=600.
 simulate: $(VENV)/installed-dev
 	$(BIN)/python -m tests.simulation $(if $(SEED),--seed $(SEED),--seeds $(or $(SEEDS),100) --first $(or $(FIRST),1)) $(if $(SECONDS),--seconds $(SECONDS))
 
@@ -32,12 +31,13 @@ simulate: $(VENV)/installed-dev
 simulate-clients: $(VENV)/installed-dev
 	PYTHONPATH=tests/support $(BIN)/python -m tests.simulation.client_conversation $(or $(FIRST),1) $(or $(SEEDS),50)
 
-# Deliberate bugs, each of which the simulation must find: minutes.
+# Checks that the simulation finds every deliberate bug. It takes a quarter of an hour, and longer once seeds are stale.
+# `python -m tests.simulation.mutants WORD` prints a new seed for each bug with that word in its name.
 mutants: $(VENV)/installed-dev
 	BARNABAS_MUTANTS=1 $(BIN)/python -m pytest -q tests/simulation/test_mutants.py
 
-# Beside Apache Kafka itself, with clients of other languages, and watched by Prometheus: needs a JDK (17), Maven, Go, Node
-# with npm, kcat and Prometheus; what is missing is said and skipped.
+# Compares Barnabas with Apache Kafka, and runs clients in other languages and Prometheus against it. It needs a JDK (17),
+# Maven, Go, Node with npm, kcat and Prometheus. Tests whose tools are missing are skipped, and say so.
 interop: $(VENV)/installed-dev
 	$(SIDE_BY_SIDE) -rs tests/interop
 
@@ -54,7 +54,7 @@ lint: $(VENV)/installed-dev
 
 check: test lint interop
 
-# Beside Apache Kafka, if Java is there; all takes a quarter of an hour. ONLY="NAME ..." runs some; docs/performance.md.
+# Measures Barnabas, and Apache Kafka if Java is installed. ONLY="NAME ..." picks benchmarks; see docs/performance.md.
 bench: $(VENV)/installed-dev
 	$(COMPILE)
 	$(BIN)/python -m bench $(if $(ONLY),--only $(ONLY)) $(if $(SECONDS),--seconds $(SECONDS)) $(if $(JSON),--json $(JSON))
