@@ -25,6 +25,8 @@ from typing import IO, Any
 from forking import NUMBER, REQUEST
 
 _PROGRAM = Path(__file__).with_name("forking.py")
+_UNTIL_THE_END = ExitStack()
+"""Not only `atexit` may hold this: newer Pythons clear its list in a forked worker, which would close the socket."""
 
 
 @contextmanager
@@ -44,9 +46,8 @@ def forking(environment: Mapping[str, str] | None = None, *, many: bool = False)
 @cache
 def shared() -> socket.socket:
     """The one that serves all tests of this process, and of those that are forked from it."""
-    until_the_end = ExitStack()
-    atexit.register(until_the_end.close)
-    return until_the_end.enter_context(forking(many=True))
+    atexit.register(_UNTIL_THE_END.close)
+    return _UNTIL_THE_END.enter_context(forking(many=True))
 
 
 class Process:
