@@ -19,6 +19,8 @@ from one_broker import one_barnabas as one_barnabas_started
 FILES_SETTINGS = {"log.retention.ms": "-1", "log.cleaner.backoff.ms": "200"}
 SHARED = ("sides", "one_kafka", "kafka_of_one", "tools", "barnabas")
 """Fixtures of more than one file. The first that a file has says with which others it stays together."""
+LONG = ("test_comparison.py", "test_comparison_with_authorizer.py", "test_client_suite_by_release.py")
+"""These files take minutes each. They start first, so that no worker begins one when the others are nearly done."""
 
 
 def pytest_configure() -> None:
@@ -34,6 +36,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if shared := [name for name in SHARED if name in fixtures[item.path]]:
             item.add_marker(pytest.mark.together(shared[0]))
+    items.sort(key=lambda item: item.path.name not in LONG)
 
 
 @pytest.fixture(scope="session")

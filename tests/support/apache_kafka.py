@@ -40,13 +40,16 @@ TRIES_SECONDS = (120.0, 240.0, START_SECONDS)
 """How long each new cluster may take. Now and then one is not ready, however long one waits."""
 PATIENT = {"initial.broker.registration.timeout.ms": str(round(1000 * START_SECONDS))}
 """Without it, a broker ends when it has not heard of a controller after a minute."""
-STOP_SECONDS = 60.0
+STOP_SECONDS = 600.0
 # The memory settings are Kafka's own start script's for a small machine; everything else is its default.
 JVM = ("-Xms256m", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-Djava.awt.headless=true")
 """For nodes whose speed counts."""
-TEST_JVM = ("-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
+CLASSES = ROOT / ".barnabas" / f"apache-kafka-{RELEASE}" / "classes.jsa"
+"""An archive of loaded classes, which saves a third of a start. Java starts without it if it is missing or unfit."""
+_QUICK_START = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", f"-XX:SharedArchiveFile={CLASSES}", "-Xlog:disable")
+TEST_JVM = ("-Xmx512m", *_QUICK_START)
 """For nodes that start with half the work, and then do little."""
-BRIEF_JVM = ("-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
+BRIEF_JVM = ("-Xmx256m", *_QUICK_START)
 """For programs of a second or two."""
 
 
@@ -79,7 +82,7 @@ def fetch_jars(release: str = RELEASE) -> Path:
     return jars
 
 
-def java(main: str, *arguments: str, jvm: tuple[str, ...] = (), log_level: str = "WARN") -> list[str]:
+def java(main: str, *arguments: str, jvm: tuple[str, ...] = BRIEF_JVM, log_level: str = "WARN") -> list[str]:
     """The command that runs one of Kafka's main classes."""
     jars = fetch_jars()
     config = jars.parent / f"log4j2-{log_level.lower()}.properties"
@@ -190,7 +193,7 @@ def write_files(layout: Layout) -> None:
         arguments = ["format", "-t", CLUSTER_ID, "-c", str(node.config_file)]
         if node.role == "controller":
             arguments += ["--initial-controllers", voters]
-        command = java("kafka.tools.StorageTool", *arguments, jvm=BRIEF_JVM, log_level="ERROR")
+        command = java("kafka.tools.StorageTool", *arguments, log_level="ERROR")
         running.append(subprocess.Popen(command, stdout=subprocess.DEVNULL))
     for process in running:
         if process.wait(START_SECONDS):
@@ -207,6 +210,8 @@ def apache_kafka(
     client: Callable[[str], dict[str, Any]] = lambda bootstrap: {"bootstrap.servers": bootstrap},
 ) -> Iterator[ApacheKafka]:
     """A cluster of Apache Kafka in a temporary directory, ready to be used."""
+    if jvm == TEST_JVM:
+        archive_classes()
     for seconds in TRIES_SECONDS:
         with _starting(Layout(Path(), controllers, brokers, overrides=overrides), jvm, client) as cluster:
             try:
@@ -218,6 +223,16 @@ def apache_kafka(
                 continue
             yield cluster
             return
+
+
+def archive_classes() -> None:
+    """Make `CLASSES` if it is not there yet. A broker writes the archive when it stops."""
+    partial = CLASSES.with_suffix(".partial")
+    with alone(CLASSES):
+        if not CLASSES.exists():
+            with apache_kafka(brokers=1, controllers=1, jvm=(*JVM, f"-XX:ArchiveClassesAtExit={partial}")) as cluster:
+                cluster.stop_node(1)
+            partial.rename(CLASSES)
 
 
 @contextlib.contextmanager

@@ -13,7 +13,7 @@ from pathlib import Path
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
 
-from apache_kafka import BRIEF_JVM, CLUSTER_ID, START_SECONDS, fetch_jars
+from apache_kafka import CLUSTER_ID, START_SECONDS, fetch_jars
 from barnabas.testing.processes import free_base_port
 
 JVM = ("-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
@@ -40,8 +40,8 @@ def kafka_of_release(release: str) -> Iterator[str]:
     port = free_base_port(3, 0)
     with tempfile.TemporaryDirectory(prefix=f"apache-kafka-{release}-") as home, contextlib.ExitStack() as stack:
 
-        def run(main: str, *arguments: str, jvm: tuple[str, ...] = JVM) -> subprocess.Popen[bytes]:
-            command = ["java", *jvm, "-cp", f"{jars}/*", main, *arguments]
+        def run(main: str, *arguments: str) -> subprocess.Popen[bytes]:
+            command = ["java", *JVM, "-cp", f"{jars}/*", main, *arguments]
             log = stack.enter_context(Path(home, "log").open("ab"))
             return subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL, start_new_session=True)
 
@@ -66,7 +66,7 @@ def kafka_of_release(release: str) -> Iterator[str]:
             start("org.apache.zookeeper.server.ZooKeeperServerMain", str(port + 2), f"{home}/zookeeper")
         file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
         if has_quorum(release):
-            format_ = run("kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", str(file), jvm=BRIEF_JVM)
+            format_ = run("kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", str(file))
             assert format_.wait(START_SECONDS) == 0, Path(home, "log").read_text()[-2000:]
         else:
             _wait_for_port(port + 2)

@@ -101,7 +101,7 @@ class Tools:
 @contextlib.contextmanager
 def kafka_tools(log: Path) -> Iterator[Tools]:
     """Start the JVM; what is logged goes to the file `log`."""
-    command = apache_kafka.java(str(PROGRAM), jvm=apache_kafka.BRIEF_JVM)
+    command = apache_kafka.java(str(PROGRAM))
     with (
         log.open("w") as errors,
         subprocess.Popen(
