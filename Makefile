@@ -19,8 +19,9 @@ run: $(VENV)/installed
 # test_transactions.py and test_registry_kill.py in tests/cluster, and test_client_transactions.py in make interop.
 # EXAMPLES=1000 tries this many random inputs in each property test, instead of 100.
 # WORKERS=n runs this many tests side by side. The default is two per core plus one, because clusters mostly wait.
+# TESTS=tests/unit/raft runs only these files or folders.
 test: $(VENV)/installed-dev
-	$(SIDE_BY_SIDE) tests --ignore=tests/interop --ignore=tests/hosts
+	$(SIDE_BY_SIDE) $(or $(TESTS),tests) --ignore=tests/interop --ignore=tests/hosts
 
 # Runs whole clusters under simulated time and faults. SEEDS=200 FIRST=n runs 200 seeds from n on. SEED=n runs one, and
 # prints all that happens. A run lasts 40 simulated seconds, unless you set SECONDS=600.
