@@ -29,8 +29,6 @@ ssl.truststore.type=PEM
 ssl.truststore.location={authority}
 ssl.keystore.type=PEM
 ssl.keystore.location={own}
-request.timeout.ms=5000
-default.api.timeout.ms=10000
 """
 
 
