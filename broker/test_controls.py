@@ -11,7 +11,7 @@
 | `heal` | ends all of these |
 | `compact` | compacts the logs of `topic`, down to the last record |
 | `retain` | deletes what the topics' retention does not keep |
-| `clock` | moves the broker's wall clock forward by `seconds` |
+| `clock` | moves the broker's wall clock forward by `seconds`, or sets it `ahead` of the real time |
 """
 
 from __future__ import annotations
@@ -51,6 +51,7 @@ _KINDS: Final[Mapping[str, tuple[type, ...]]] = {
     "topic": (str, type(None)),
     "client_id": (str, type(None)),
     "seconds": (int, float),
+    "ahead": (int, float),
     "release": (str,),
 }
 
@@ -103,13 +104,18 @@ class TestControls:
         return None if found is None else found.id
 
     async def _fail(self, given: dict[str, Any]) -> None:
+        if given.get("times") == 0:
+            given["times"] = None
+        if given.get("api", "").lower() == "all":
+            del given["api"]
         if "api" in given:
-            given["api"] = _known(_APIS, given["api"].lower(), f"there is no API {given['api']}")
+            given["api"] = _known(_APIS, given["api"].lower().replace("_", ""), f"there is no API {given['api']}")
         if "error" in given:
-            given["error"] = _known(ErrorCode.__members__, given["error"], f"there is no error {given['error']}")
+            name = given["error"]
+            given["error"] = _known(ErrorCode.__members__, name.upper(), f"there is no error {name}")
         try:
             self._failures.add(ChosenFailure(**given))
-        except TypeError as error:
+        except (TypeError, ValueError) as error:
             raise HttpError(400, str(error)) from None
 
     async def _fill(self, _: dict[str, Any]) -> None:
@@ -156,6 +162,8 @@ class TestControls:
                 await moved.wait()
 
     async def _move_clock(self, given: dict[str, Any]) -> None:
+        if "ahead" in given:
+            self._clock.set_ahead(given["ahead"])
         self._clock.move(given.get("seconds", 0))
 
 

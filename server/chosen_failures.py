@@ -3,7 +3,7 @@
     failures.add(ChosenFailure(ApiKey.PRODUCE, error=ErrorCode.NOT_LEADER_OR_FOLLOWER, times=2, topic="orders"))
 
 Only the APIs that should fail get another handler, and only until the failure has happened. Other requests pay nothing
-for this. Requests from other nodes never fail.
+for this. Requests from other nodes never fail, and neither do those of the test fixture itself.
 """
 
 from __future__ import annotations
@@ -25,7 +25,9 @@ from barnabas.protocol.message import Struct
 if TYPE_CHECKING:
     from barnabas.server.dispatch import Api, ApiTable, Request
 
-_OF_A_NODE: Final = re.compile(r"(broker|controller|quorum)-\d+")
+FIXTURE_CLIENT_ID: Final = "barnabas-fixture"
+"""The client id of the calls that set up a test and check its results."""
+_SPARED: Final = re.compile(rf"(broker|controller|quorum)-\d+|{FIXTURE_CLIENT_ID}$")
 
 
 @dataclass(slots=True, eq=False)
@@ -51,6 +53,24 @@ class ChosenFailure:
     client_id: str | None = None
     """Only requests of this client."""
 
+    def validate(self) -> None:
+        """Raise ValueError if a part of this failure could never happen."""
+        if self.times is not None and self.times < 1:
+            raise ValueError(f"times cannot be {self.times}")
+        if not self.delay >= 0:
+            raise ValueError(f"delay cannot be {self.delay}")
+        endings = bool(self.error) + self.closes + self.is_silent
+        if endings > 1:
+            raise ValueError("choose only one of an error, a closed connection and no answer")
+        if not endings and not self.delay:
+            raise ValueError("nothing would fail: choose an error, a delay, a closed connection or no answer")
+        if self.client_id is not None and _SPARED.match(self.client_id):
+            raise ValueError(f"requests of {self.client_id} never fail: nodes and the fixture use such client ids")
+
+    def covers(self, key: ApiKey) -> bool:
+        """Whether the failure applies to this API."""
+        return key is not ApiKey.API_VERSIONS if self.api is None else key == self.api
+
 
 class ChosenFailures:
     """See the module's text. `topic_id` returns a topic's id, or None if there is none."""
@@ -66,10 +86,13 @@ class ChosenFailures:
         return iter(self._failures)
 
     def add(self, failure: ChosenFailure) -> None:
-        """Apply this failure to the next requests."""
+        """Apply this failure to the next requests. Raises ValueError if it could never happen."""
+        failure.validate()
+        if not any(failure.covers(api.key) for api in self._table.apis):
+            raise ValueError("this broker does not serve that API")
         self._failures.append(failure)
         for api in list(self._table.apis):
-            if api.key not in self._replaced and failure.api in (None, api.key) and api.key is not ApiKey.API_VERSIONS:
+            if api.key not in self._replaced and failure.covers(api.key):
                 self._replaced[api.key] = api
                 self._table.exchange(replace(api, handler=partial(self._handle, api), is_async=False))
 
@@ -80,16 +103,16 @@ class ChosenFailures:
 
     def _put_back(self) -> None:
         for key, api in list(self._replaced.items()):
-            if not any(failure.api in (None, key) for failure in self._failures):
+            if not any(failure.covers(key) for failure in self._failures):
                 del self._replaced[key]
                 self._table.exchange(api)
 
     def _handle(self, api: Api, request: Request) -> None:
-        if _OF_A_NODE.match(request.header.client_id or ""):
+        if _SPARED.match(request.header.client_id or ""):
             request.give_to(api)
             return
         for failure in self._failures:
-            if failure.api not in (None, api.key) or failure.client_id not in (None, request.header.client_id):
+            if not failure.covers(api.key) or failure.client_id not in (None, request.header.client_id):
                 continue
             if failure.topic is not None and not self._names(request, failure.topic):
                 if _is_incremental(request.body):

@@ -101,6 +101,10 @@ class MovableClock:
         """Move the clock forward by this many seconds."""
         self._ahead_ms += int(seconds * 1000)
 
+    def set_ahead(self, seconds: float) -> None:
+        """Run this many seconds ahead of the real time, whatever moves came before."""
+        self._ahead_ms = int(seconds * 1000)
+
 
 @dataclass(frozen=True, slots=True)
 class Environment:

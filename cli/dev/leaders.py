@@ -23,7 +23,10 @@ async def move_leader(admin: Admin, topic: str, partition: int, to: int | None =
     others = [broker for broker in state.replicas if broker != state.leader]
     if not others or to not in (None, *others):
         raise OrderRefused(f"{topic}-{partition} is on the brokers {list(state.replicas)}, and {state.leader} leads")
-    chosen = others[0] if to is None else to
+    in_sync = [broker for broker in others if broker in state.isr and to in (None, broker)]
+    if not in_sync:
+        raise OrderRefused(f"only a replica in sync can lead {topic}-{partition}: these are on {list(state.isr)}")
+    chosen = in_sync[0]
     order = [chosen, *(broker for broker in state.replicas if broker != chosen)]
     place = (topic, partition)
     for results in (await admin.alter_partition_reassignments({place: order}), await admin.elect_leaders([place])):
