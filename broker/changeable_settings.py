@@ -3,6 +3,9 @@
 Each part of the broker that has such settings checks new values before it applies them, so an unusable value does no
 harm. A request is refused if its value is unusable or would have no effect. If an unusable value is in the metadata
 anyway, the part keeps its previous settings, or after a restart those from the broker's file.
+
+A value may refer to a config provider. The sender of the request must not learn what the provider gave, whatever a
+part writes into its errors. So a reason is passed on only if the part gives the same one without the provided values.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ from typing import Final
 from barnabas.metadata.configs import ConfigsImage
 from barnabas.protocol.dataclass import dataclass
 from barnabas.server.logging import get_logger
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings import CONFIG_PROVIDERS, Settings, SettingsError
 
 log = get_logger(__name__)
 
@@ -44,6 +47,7 @@ _CLEANER: Final = frozenset(
         "log.cleaner.threads",
     }
 )
+_MAKE_USER_NAMES: Final = (".ssl.principal.mapping.rules", ".sasl.kerberos.principal.to.local.rules")
 BACKGROUND: Final = "background.threads"
 LISTS_OF_LISTENERS: Final = frozenset({"advertised.listeners", "listeners"})
 _LISTENERS: Final = LISTS_OF_LISTENERS | {"listener.security.protocol.map"}
@@ -70,6 +74,11 @@ def is_changeable(name: str) -> bool:
 def _is_spare(name: str) -> bool:
     """Whether a listener's setting may have no effect yet, because it only works together with other settings."""
     return ".ssl.truststore." in name or name.endswith(".num.network.threads")
+
+
+def _may_be_provided(name: str) -> bool:
+    """Whether a request may take this setting from a config provider. Addresses and user names become public."""
+    return name.startswith(OF_LISTENER) and not name.endswith(_MAKE_USER_NAMES)
 
 
 def is_limit(name: str) -> bool:
@@ -117,12 +126,14 @@ class ChangeableSettings:
     async def check(self, configs: ConfigsImage, changed: Iterable[str]) -> None:
         """Raises ValueError if the broker could not apply this configuration, in which these settings are new."""
         wanted, changed = self._wanted(configs), set(changed)
+        for name in changed & {*configs.of_all_brokers(), *configs.of_broker(self._broker_id)}:
+            if name.startswith(CONFIG_PROVIDERS):
+                raise ValueError(f"{name} can be set only in the broker's own file")
         for part in self._parts:
             if not any(map(part.concerns, changed)):
                 continue
-            settings = self._settings_with(part, wanted, apart=True)
             try:
-                part.prepare(settings)
+                settings, _ = self._prepare(part, wanted, apart=True)
                 if part.attempt is not None:
                     await part.attempt(settings)
             except SettingsError as error:
@@ -139,7 +150,7 @@ class ChangeableSettings:
             if values == part.values:
                 continue
             try:
-                take_over = part.prepare(self._settings_with(part, wanted))
+                _, take_over = self._prepare(part, wanted)
             except SettingsError as error:
                 log.error("settings cannot be used; those from before stay", reasons=error.mistakes)
                 continue
@@ -151,8 +162,31 @@ class ChangeableSettings:
         values = {**defaults, **configs.of_broker(self._broker_id)}
         return {name: value for name, value in values.items() if is_changeable(name)}
 
-    def _settings_with(self, part: _Part, wanted: Mapping[str, str], *, apart: bool = False) -> Settings:
-        """The settings with this part's wanted values, and the other parts' current values."""
+    def _prepare(
+        self, part: _Part, wanted: Mapping[str, str], *, apart: bool = False
+    ) -> tuple[Settings, Callable[[], None]]:
+        """The settings with this part's wanted values and the other parts' current values, and the function that
+        applies them. Raises SettingsError.
+        """
         values = {name: value for other in self._parts if other is not part for name, value in other.values.items()}
         values.update((name, value) for name, value in wanted.items() if part.concerns(name))
-        return self._settings.changed(values, apart=apart)
+        provided = sorted(name for name, value in values.items() if self._settings.has_reference(value))
+        if public := [name for name in provided if not _may_be_provided(name)]:
+            raise SettingsError([f"{name}: a request cannot take this from a config provider" for name in public])
+        settings = self._settings.requested(values, apart=apart)
+        if not provided:
+            return settings, part.prepare(settings)
+        try:
+            return settings, part.prepare(settings)
+        except Exception as error:  # noqa: BLE001 - raised again below, because any error may quote a value
+            reasons = error.mistakes if isinstance(error, SettingsError) else []
+        harmless = self._mistakes_without_providers(part, values)
+        withheld = f"{', '.join(provided)}: not usable; the reason is left out, because it may quote a config provider"
+        raise SettingsError([reason for reason in reasons if reason in harmless] or [withheld])
+
+    def _mistakes_without_providers(self, part: _Part, values: Mapping[str, str]) -> list[str]:
+        try:
+            part.prepare(self._settings.requested(values, apart=True, resolve=False))
+        except SettingsError as error:
+            return error.mistakes
+        return []

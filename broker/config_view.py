@@ -118,6 +118,11 @@ class ConfigView:
             return None
         return _default_text(definition)
 
+    def reference(self, name: str) -> str | None:
+        """The text in the node's file, if a config provider gave the value there."""
+        given = self._settings.given.get(name)
+        return None if given is None else given.reference
+
     def broker_synonyms(self, name: str) -> list[Synonym]:
         """All places where this broker's setting has a value, as DescribeConfigs lists them. The one in effect comes
         first.

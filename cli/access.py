@@ -231,8 +231,12 @@ def _security(path: Path, values: Mapping[str, str]) -> SecuritySettings | None:
     if not any(name.startswith(_SECURITY) for name in values):
         return None
     from barnabas.cli.security_properties import security_settings
+    from barnabas.server.provided_values import hidden
 
-    return security_settings(path, values)
+    try:
+        return security_settings(path, values)
+    except UsageError as error:
+        raise UsageError(hidden(str(error))) from None
 
 
 def _milliseconds(path: Path, values: Mapping[str, str], name: str) -> int | None:

@@ -8,6 +8,9 @@ config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigP
 ssl.key.password=${file:/etc/barnabas/secrets.properties:key.password}     a setting of another file
 ssl.key.password=${dir:/run/secrets:key-password}                          the content of a file
 ssl.key.password=${env:KEY_PASSWORD}                                       an environment variable
+
+The operator wrote the references in a file, so they may read anything unless the parameters `allowed.paths` and
+`allowlist.pattern` restrict them. A reference that a request brought may read only what these parameters allow.
 """
 
 from __future__ import annotations
@@ -21,13 +24,14 @@ from typing import Final, TypeAlias
 from barnabas.client.kafka_opts import as_option, system_property
 from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.server.properties import read_properties
+from barnabas.server.provided_values import note_provided
 
 SETTING: Final = "config.providers"
 
 _ALLOWED_CLASSES: Final = "org.apache.kafka.automatic.config.providers"
-_VARIABLE: Final = re.compile(r"\$\{([^}]*?):(?:([^}]*?):)?([^}]*?)\}")
-Lookup: TypeAlias = Callable[[str, str], str]
-"""The value for a path, which may be empty, and a key. Raises ValueError with the reason."""
+_VARIABLE: Final = re.compile(r"\$\{([^}]*)\}")
+Lookup: TypeAlias = Callable[[str, str, bool], str]
+"""The value for a path, which may be empty, a key, and whether a request asks. Raises ValueError with the reason."""
 
 
 class ConfigProviders:
@@ -50,22 +54,32 @@ class ConfigProviders:
             given = {each.removeprefix(prefix): text for each, text in settings.items() if each.startswith(prefix)}
             self._lookups[name] = make(given, environment)
 
-    def resolve(self, text: str) -> str:
-        """The text with each `${provider:path:key}` replaced. Raises ValueError if a value is missing."""
+    def resolve(self, text: str, *, from_request: bool = False) -> str:
+        """The text with each `${provider:path:key}` replaced. Raises ValueError if a value is missing or forbidden."""
 
         def value(found: re.Match[str]) -> str:
-            lookup = self._lookups.get(found[1])
-            return found[0] if lookup is None else lookup(found[2] or "", found[3])
+            provider, *rest = found[1].split(":", 2)
+            lookup = self._lookups.get(provider)
+            if lookup is None or not rest:
+                return found[0]
+            provided = lookup(rest[0] if rest[1:] else "", rest[-1], from_request)
+            note_provided(found[0], provided)
+            return provided
 
-        return _VARIABLE.sub(value, text) if self._lookups else text
+        end = text.rfind("}") + 1  # the search stays linear if every "${" has an end
+        return _VARIABLE.sub(value, text[:end]) + text[end:]
+
+    def are_named_in(self, text: str) -> bool:
+        """Whether the text has a reference to one of the providers. Nothing is read."""
+        return any(f"${{{name}:" in text for name in self._lookups)
 
 
 def _file(parameters: Mapping[str, str], environment: Mapping[str, str]) -> Lookup:
-    is_allowed = _allowed(parameters)
+    allowed = _AllowedPaths(parameters)
 
-    def value(path: str, key: str) -> str:
+    def value(path: str, key: str, from_request: bool) -> str:
         try:
-            entries, _ = read_properties(is_allowed(path))
+            entries, _ = read_properties(allowed.file(path, "", from_request))
         except OSError as error:
             raise ValueError(f"{path}: {error.strerror}") from None
         for entry in reversed(entries):
@@ -77,28 +91,32 @@ def _file(parameters: Mapping[str, str], environment: Mapping[str, str]) -> Look
 
 
 def _directory(parameters: Mapping[str, str], environment: Mapping[str, str]) -> Lookup:
-    is_allowed = _allowed(parameters)
+    allowed = _AllowedPaths(parameters)
 
-    def value(path: str, key: str) -> str:
-        file = is_allowed(path) / key
-        if file.parent != is_allowed(path):
+    def value(path: str, key: str, from_request: bool) -> str:
+        if key in ("", ".", "..") or "/" in key:
             raise ValueError(f"{key} is not the name of a file in {path}")
         try:
-            return read_text(file).removesuffix("\n")  # most editors add one
+            return read_text(allowed.file(path, key, from_request)).removesuffix("\n")  # most editors add one
         except OSError as error:
-            raise ValueError(f"{file}: {error.strerror}") from None
-        except UnreadableText as error:
-            raise ValueError(f"{file}, {error}") from None
+            raise ValueError(f"{Path(path, key)}: {error.strerror}") from None
+        except UnreadableText:  # its text shows a part of the file
+            raise ValueError(f"{Path(path, key)} is not UTF-8 text") from None
 
     return value
 
 
 def _variable(parameters: Mapping[str, str], environment: Mapping[str, str]) -> Lookup:
-    pattern = re.compile(parameters.get("allowlist.pattern", ".*"))
+    try:
+        pattern = re.compile(parameters.get("allowlist.pattern", ".*"))
+    except re.error as error:
+        raise ValueError(f"allowlist.pattern is not a regular expression: {error}") from None
 
-    def value(path: str, key: str) -> str:
+    def value(path: str, key: str, from_request: bool) -> str:
         if path:
             raise ValueError(f"environment variables have no path such as {path}")
+        if from_request and "allowlist.pattern" not in parameters:
+            raise ValueError(_not_for_requests("allowlist.pattern"))
         if key not in environment or not pattern.fullmatch(key):
             raise ValueError(f"there is no environment variable {key}, or allowlist.pattern leaves it out")
         return environment[key]
@@ -113,14 +131,31 @@ _CLASSES: Final[Mapping[str, Callable[[Mapping[str, str], Mapping[str, str]], Lo
 }
 
 
-def _allowed(parameters: Mapping[str, str]) -> Callable[[str], Path]:
-    """Checks a path against the parameter `allowed.paths`."""
-    allowed = [Path(os.path.normpath(part.strip())) for part in parameters.get("allowed.paths", "").split(",") if part]
+class _AllowedPaths:
+    """The parameter `allowed.paths`."""
 
-    def check(path: str) -> Path:
-        normal = Path(os.path.normpath(path))
-        if allowed and not any(normal.is_relative_to(each) for each in allowed):
-            raise ValueError(f"{path} is not in allowed.paths")
-        return normal
+    def __init__(self, parameters: Mapping[str, str]) -> None:
+        parts = map(str.strip, parameters.get("allowed.paths", "").split(","))
+        self._roots: Final = [os.path.abspath(part) for part in parts if part]
 
-    return check
+    def file(self, path: str, name: str, from_request: bool) -> Path:
+        """The file to open: `name` in the directory `path`, or else `path` itself. Raises ValueError if it is not
+        allowed, and the text is the same whether or not the file exists.
+        """
+        normal, refusal = Path(os.path.abspath(path)), ValueError(f"{path} is not in allowed.paths")
+        if self._roots and not any(map(normal.is_relative_to, self._roots)):
+            raise refusal
+        if not from_request:
+            return normal / name
+        if not self._roots:
+            raise ValueError(_not_for_requests("allowed.paths"))
+        real = Path(os.path.realpath(normal / name))
+        if not any(real.is_relative_to(os.path.realpath(root)) for root in self._roots):
+            raise refusal
+        if real.exists() and not real.is_file():  # reading a pipe or a device could stop the node
+            raise ValueError(f"{Path(path, name)} is not a regular file")
+        return real
+
+
+def _not_for_requests(parameter: str) -> str:
+    return f"a request may use this provider only if the node's own file sets {SETTING}.PROVIDER.param.{parameter}"

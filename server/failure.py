@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from barnabas.server.provided_values import hidden
 from barnabas.storage.disk import StorageError
 
 
@@ -13,6 +14,9 @@ class NodeFailure(Exception):
     The process writes it to standard error and exits with code 1. Mistakes in the settings are `settings.SettingsError`
     (exit code 2).
     """
+
+    def __str__(self) -> str:
+        return hidden(super().__str__())
 
 
 _EXPECTED: Final = (NodeFailure, StorageError)

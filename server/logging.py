@@ -11,11 +11,13 @@ from __future__ import annotations
 
 import logging
 import sys
+import traceback
 from collections.abc import Sequence
 from typing import Any, Final, TextIO
 
 from barnabas.server.failure import NodeFailure
 from barnabas.server.log_levels import LogLevels
+from barnabas.server.provided_values import has_provided, hidden_within
 from barnabas.server.settings import Settings
 
 _LEVELS: Final = {"debug": 10, "info": 20, "warning": 30, "error": 40, "critical": 50}
@@ -58,6 +60,8 @@ class Logger:
         number = _LEVELS[level]
         if not (_is_seen(number) if _embedded else levels.allows(self._name, number)):
             return
+        if has_provided():
+            values = _without_provided(values)
         if _embedded and not _has_set_up_structlog():
             exception = values.pop("exc_info", False)
             text = " ".join(f"{name}={value!r}" for name, value in {"event": event, **values}.items())
@@ -66,6 +70,14 @@ class Logger:
         import structlog
 
         getattr(structlog.get_logger(self._name), level)(event, **values)
+
+
+def _without_provided(values: dict[str, Any]) -> dict[str, Any]:
+    """An event's values, and its traceback as text, without anything that a config provider gave."""
+    if error := values.pop("exc_info", None):
+        error = error if isinstance(error, BaseException) else sys.exception()
+        values["exception"] = "".join(traceback.format_exception(error)).rstrip()
+    return {name: hidden_within(value) for name, value in values.items()}
 
 
 def get_logger(name: str) -> Logger:

@@ -6,18 +6,22 @@ Each is reported on its own line, with its location. `unread` lists the settings
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain, starmap
 from operator import itemgetter
 from pathlib import Path
-from typing import Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
 
 from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import LocalProtocolError
 from barnabas.server.definitions import Definition, Value, is_unneeded, node_definitions, value_text
 from barnabas.server.properties import read_properties
+from barnabas.server.provided_values import hidden
 from barnabas.server.setting_variables import KAFKA_PREFIX, OWN_PREFIX, kafka_variables, own_variables
+
+if TYPE_CHECKING:
+    from barnabas.server.config_providers import ConfigProviders
 
 T = TypeVar("T")
 
@@ -39,21 +43,26 @@ class SettingsError(Exception):
     """The settings cannot be used. `mistakes` has a line for each reason, with its place if there is one."""
 
     def __init__(self, mistakes: Sequence[str]) -> None:
-        super().__init__("\n".join(mistakes))
-        self.mistakes: Final = list(mistakes)
+        self.mistakes: Final = [hidden(mistake) for mistake in mistakes]
+        super().__init__("\n".join(self.mistakes))
 
 
 @dataclass(slots=True, frozen=True)
 class Given:
     """A setting with its text and its place: `file:line`, a variable or `--override`.
 
-    `problem` says why there is no valid setting at this place.
+    `problem` says why there is no valid setting at this place. If a config provider gave a part of the text,
+    `reference` is the text as it was written. Only that may be shown.
     """
 
     name: str
     text: str
     place: str
     problem: str | None = None
+    reference: str | None = None
+
+    def __repr__(self) -> str:
+        return f"Given({self.name!r}, place={self.place!r})"
 
 
 class Settings:
@@ -62,8 +71,11 @@ class Settings:
     The getters raise SettingsError if a setting has no value and no default.
     """
 
-    def __init__(self, given: Iterable[Given] = ()) -> None:
-        """Later entries of `given` override earlier ones. SettingsError names every mistake."""
+    def __init__(self, given: Iterable[Given] = (), *, is_resolved: _Bool = False) -> None:
+        """Later entries of `given` override earlier ones. SettingsError names every mistake.
+
+        References to `config.providers` are replaced by their values, unless `is_resolved` is true.
+        """
         definitions = node_definitions()
         self._given: dict[str, Given] = {}
         self._values: dict[str, Value] = {}
@@ -73,7 +85,10 @@ class Settings:
         Kubernetes sets BARNABAS_PORT and more for a service called barnabas.
         """
         mistakes: list[str] = []
-        for entry in _resolved(list(given)):
+        self._providers: ConfigProviders | None = None
+        if not is_resolved:
+            self._providers, given = _resolved(list(given))
+        for entry in given:
             if entry.problem is not None:
                 mistakes.append(f"{entry.place}: {entry.problem}")
                 continue
@@ -87,7 +102,8 @@ class Settings:
                     continue
                 self._given[entry.name] = entry
             except ValueError as error:
-                mistakes.append(f"{entry.place}: {entry.name}: {error}")
+                assert definition is not None
+                mistakes.append(_illegal(entry, definition, error))
         self._take_old_id()
         mistakes += self._contradictions()
         if mistakes:
@@ -120,10 +136,33 @@ class Settings:
     def changed(self, changes: Mapping[_Str, _Str | None], *, apart: _Bool = False) -> Settings:
         """A copy with some values changed. None removes a setting. Reading a setting from the copy also marks it as
         read here, unless `apart` is true.
+
+        References in the new values stay as they are: see `requested`.
         """
-        kept = [entry for name, entry in self._given.items() if name not in changes]
-        new = [Given(name, text, self.place(name)) for name, text in changes.items() if text is not None]
-        settings = Settings([*kept, *new])
+        new = [
+            replace(self._given.get(name) or Given(name, "", self.place(name)), text=text)
+            for name, text in changes.items()
+            if text is not None
+        ]
+        return self._copy(changes, new, apart=apart)
+
+    def requested(self, changes: Mapping[_Str, _Str], *, apart: _Bool = False, resolve: _Bool = True) -> Settings:
+        """Like `changed`, for values that came over the network. Their references can read only what the providers of
+        this node's own file allow. Without `resolve`, references are taken as plain text.
+        """
+        new = [Given(name, text, self.place(name)) for name, text in changes.items()]
+        if resolve and self._providers is not None:
+            new = [_provided(self._providers, entry, from_request=True) for entry in new]
+        return self._copy(changes, new, apart=apart)
+
+    def has_reference(self, text: _Str) -> _Bool:
+        """Whether the text refers to one of this node's config providers."""
+        return self._providers is not None and self._providers.are_named_in(text)
+
+    def _copy(self, without: Container[_Str], new: Iterable[Given], *, apart: _Bool) -> Settings:
+        kept = [entry for name, entry in self._given.items() if name not in without]
+        settings = Settings([*kept, *new], is_resolved=True)
+        settings._providers = self._providers
         if not apart:
             settings._read = self._read
         return settings
@@ -178,7 +217,7 @@ class Settings:
         try:
             return node_definitions()[name].parse(self._given[own].text)
         except ValueError as error:
-            raise SettingsError([f"{self.place(own)}: {own}: {error}"]) from None
+            raise SettingsError([_illegal(self._given[own], node_definitions()[name], error)]) from None
 
     def free_text(self, name: _Str) -> _Str | None:
         """The text of a setting whose name has parts that Kafka does not know, such as a listener's. None if it is not
@@ -217,8 +256,8 @@ class Settings:
         return f"Settings({', '.join(f'{name}={self._shown(name)}' for name in sorted(self._given))})"
 
     def _shown(self, name: _Str) -> _Str:
-        definition = node_definitions().get(name)
-        return self._given[name].text if definition is not None and not definition.secret else HIDDEN
+        definition, given = node_definitions().get(name), self._given[name]
+        return (given.reference or given.text) if definition is not None and not definition.secret else HIDDEN
 
     def _required(self, name: _Str) -> Value:
         value = self.value(name)
@@ -263,25 +302,36 @@ def _number(value: Value) -> float:
     return value
 
 
-def _resolved(given: list[Given]) -> list[Given]:
-    """The same settings, with references to `config.providers` resolved."""
+def _resolved(given: list[Given]) -> tuple[ConfigProviders | None, list[Given]]:
+    """The providers that `config.providers` names, and the same settings with references to them resolved."""
     values = {entry.name: entry.text for entry in given}
     if not values.get(CONFIG_PROVIDERS):
-        return given
+        return None, given
     from barnabas.server.config_providers import ConfigProviders  # rarely needed, and starting should be quick
 
     place = next(entry.place for entry in reversed(given) if entry.name == CONFIG_PROVIDERS)
     try:
         providers = ConfigProviders(values)
     except ValueError as error:
-        return [*given, Given("", "", place, f"{CONFIG_PROVIDERS}: {error}")]
-    found: list[Given] = []
-    for entry in given:
-        try:
-            found.append(replace(entry, text=providers.resolve(entry.text)))
-        except ValueError as error:
-            found.append(replace(entry, problem=f"{entry.name}: {error}"))
-    return found
+        return None, [*given, Given("", "", place, f"{CONFIG_PROVIDERS}: {error}")]
+    return providers, [_provided(providers, entry, from_request=False) for entry in given]
+
+
+def _provided(providers: ConfigProviders, entry: Given, *, from_request: bool) -> Given:
+    if entry.reference is not None or not providers.are_named_in(entry.text):
+        return entry
+    try:
+        return replace(entry, text=providers.resolve(entry.text, from_request=from_request), reference=entry.text)
+    except ValueError as error:
+        return replace(entry, problem=f"{entry.name}: {error}")
+
+
+def _illegal(entry: Given, definition: Definition, error: ValueError) -> str:
+    """The line for a value that its definition refuses. The error quotes the value, so a provided one goes without."""
+    if entry.reference is None:
+        return f"{entry.place}: {entry.name}: {error}"
+    wanted = ", ".join(filter(None, (definition.type.lower(), definition.valid)))
+    return f"{entry.place}: {entry.name}: the value from its config provider is not legal; expected: {wanted}"
 
 
 def _unknown(name: str, definitions: Mapping[str, Definition]) -> str:

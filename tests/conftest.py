@@ -11,6 +11,7 @@ import structlog
 from hypothesis import HealthCheck, settings
 
 import forked
+from barnabas.server.provided_values import forget_provided
 
 pytest_plugins = ["side_by_side"]
 
@@ -29,6 +30,10 @@ structlog.dev.ConsoleRenderer.get_active().exception_formatter = structlog.dev.p
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--rewrite", action="store_true", help="write the outputs of scenario files anew; review the diff")
+
+
+def pytest_runtest_setup() -> None:
+    forget_provided()  # otherwise one test's passwords would vanish from the messages of the next
 
 
 def pytest_sessionstart(session: pytest.Session) -> None:

@@ -38,6 +38,9 @@ from barnabas.server.unusable_settings import explain
 _Entry = DescribeConfigsResponse.DescribeConfigsResourceResult
 
 DYNAMIC_BROKER_LOGGER_CONFIG: Final = 6
+_TEXTS: Final = ("STRING", "LIST", "CLASS")
+_PUBLISHED: Final = ("advertised.listeners", "controller.quorum.bootstrap.servers", "controller.quorum.voters")
+"""Addresses that clients get anyway, from Metadata and DescribeQuorum."""
 
 
 class ConfigType(IntEnum):
@@ -172,10 +175,26 @@ class DescribeConfigsHandler:
                 ErrorCode.INVALID_REQUEST,
                 f"Unexpected broker id, expected {self._view.broker_id} or empty string, but received {name}",
             )
-        return [
-            _broker_entry(key, self._view.broker_value(key), self._view.broker_synonyms(key), synonyms)
-            for key in self._view.broker_names()
-        ]
+        return [self._own_entry(key, synonyms) for key in self._view.broker_names()]
+
+    def _own_entry(self, name: str, synonyms: bool) -> _Entry:
+        places = self._view.broker_synonyms(name)
+        shown = [self._without_provided(place) for place in places]
+        value = shown[0][1] if shown[:1] != places[:1] else self._view.broker_value(name)
+        entry = _broker_entry(name, value, shown, synonyms)
+        entry.is_sensitive |= value is None and shown[:1] != places[:1]
+        return entry
+
+    def _without_provided(self, place: Synonym) -> Synonym:
+        """The reference stands for a value from a config provider. Clients would fail to read it as a number or a
+        boolean, so those have no value.
+        """
+        name, _, source = place
+        reference = self._view.reference(name) if source == ConfigSource.STATIC_BROKER_CONFIG else None
+        if reference is None or name in _PUBLISHED:
+            return place
+        definition = definition_of(name)
+        return name, reference if definition is not None and definition.type in _TEXTS else None, source
 
     def _default_entry(self, name: str, text: str | None, synonyms: bool) -> _Entry:
         places: list[Synonym] = [(name, text, ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG)]

@@ -1,0 +1,79 @@
+"""Keeps the values that config providers gave out of everything that the process says.
+
+Providers note each value here. The log, SettingsError and NodeFailure pass their texts through `hidden`, which puts the
+reference back in the value's place. So the author of a message need not know where a setting came from.
+
+    hunter22 is not a type of store    becomes    ${env:TYPE} is not a type of store
+
+Messages often quote only an item of a list, a line or a word, and in another case, so those are hidden too. Very short
+values are not, because they would match unrelated text.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+_SHORTEST: Final = 4
+_SURELY_NO_WORD: Final = 12
+_COMMON: Final = re.compile(r"true|false|\d{1,5}|-----.*")
+_ITEM: Final = re.compile(r"[^,;\r\n]+")
+_QUOTED: Final = re.compile(r"""["']([^"']+)["']""")
+_WORD: Final = re.compile(r"""[^\s,;=:"'\[\]]+""")
+
+_references: dict[str, str] = {}
+"""The reference for each piece of a value, by the piece in lower case."""
+_pattern: re.Pattern[str] | None = None
+
+
+def note_provided(reference: str, value: str) -> None:
+    """Hide this value from now on."""
+    global _pattern, _references
+    forms = {form.lower() for piece in _pieces(value) for form in (piece, repr(piece)[1:-1], json.dumps(piece)[1:-1])}
+    if new := forms - _references.keys():
+        _references = {**_references, **dict.fromkeys(new, reference)}
+        _pattern = re.compile("|".join(map(_matcher, sorted(_references, key=len, reverse=True))), re.IGNORECASE)
+
+
+def forget_provided() -> None:
+    """Hide nothing any more. For tests, which share a process."""
+    global _pattern, _references
+    _pattern, _references = None, {}
+
+
+def has_provided() -> bool:
+    """Whether there is anything to hide."""
+    return _pattern is not None
+
+
+def hidden(text: str) -> str:
+    """The text with references in place of provided values."""
+    if _pattern is None:
+        return text
+    return _pattern.sub(lambda found: _references.get(found[0].lower(), "[hidden]"), text)
+
+
+def hidden_within(value: Any) -> Any:
+    """Like `hidden`, for a value of a log event. An object that shows a provided value becomes its text."""
+    if value is None or isinstance(value, int | float):
+        return value
+    if isinstance(value, Mapping):
+        return {hidden_within(name): hidden_within(each) for name, each in value.items()}
+    if isinstance(value, list | tuple):
+        return [hidden_within(each) for each in value]
+    text = value if isinstance(value, str) else repr(value)
+    return value if (shown := hidden(text)) == text else shown
+
+
+def _pieces(value: str) -> Iterator[str]:
+    words = [word for word in _WORD.findall(value) if len(word) >= _SURELY_NO_WORD or not word.strip("-").isalpha()]
+    for piece in map(str.strip, (value, *_ITEM.findall(value), *_QUOTED.findall(value), *words)):
+        if len(piece) >= _SHORTEST and not _COMMON.fullmatch(piece):
+            yield piece
+
+
+def _matcher(piece: str) -> str:
+    """A short piece does not match inside a longer word."""
+    return re.escape(piece) if len(piece) >= _SURELY_NO_WORD else rf"(?<![^\W_]){re.escape(piece)}(?![^\W_])"
