@@ -11,9 +11,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from barnabas.broker.abandoned_members import AbandonedMembers
 from barnabas.protocol.api_keys import ApiKey
 
 if TYPE_CHECKING:
+    from barnabas.broker.handlers.group_requests import Decide
     from barnabas.broker.shards.coordinators import Coordinators
     from barnabas.replicated.groups.machine import GroupCoordinator
     from barnabas.server.connection import Connection
@@ -25,6 +27,7 @@ class LateRequests:
 
     def __init__(self, coordinators: Coordinators[GroupCoordinator]) -> None:
         self._coordinators: Final = coordinators
+        self._abandoned: Final = AbandonedMembers()
         self._heard: Final[dict[tuple[str, str], Connection]] = {}
         """By group and member: the connection of the member's last request since the broker resumed."""
 
@@ -39,6 +42,9 @@ class LateRequests:
             if request.connection.closed and request.body.API_KEY == ApiKey.JOIN_GROUP:
                 return
             handle(request)
+            if (member_id := self._abandoned.find(request.connection, request.body)) is not None:
+                group_id = request.body.group_id
+                self._submit(group_id, lambda machine, now, _: machine.abandoned(group_id, member_id, now))
             if self._coordinators.woke_lately:
                 self._note(request.connection, request.body.group_id, request.body.member_id)
             elif self._heard:
@@ -54,6 +60,9 @@ class LateRequests:
     def _closed(self, group_id: str, member_id: str, connection: Connection) -> None:
         if self._coordinators.woke_lately and self._heard.get((group_id, member_id)) is connection:
             del self._heard[group_id, member_id]
-            for shard in self._coordinators.shards():
-                if shard.partition == self._coordinators.partition_for(group_id):
-                    shard.submit(lambda machine, now, _: machine.lost(group_id, member_id, now))
+            self._submit(group_id, lambda machine, now, _: machine.lost(group_id, member_id, now))
+
+    def _submit(self, group_id: str, decide: Decide) -> None:
+        for shard in self._coordinators.shards():
+            if shard.partition == self._coordinators.partition_for(group_id):
+                shard.submit(decide)

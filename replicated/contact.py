@@ -15,6 +15,9 @@ from typing import Final
 CONTACT_SECONDS: Final = 10.0
 """The longest pause of clients before they connect again (librdkafka's `reconnect.backoff.max.ms`)."""
 
+HEARTBEAT_SECONDS: Final = 4.0
+"""A live member of a classic group sends a heartbeat within this time, if it has the clients' default of 3 seconds."""
+
 _APART_SECONDS: Final = 1.0
 
 

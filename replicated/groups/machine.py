@@ -34,7 +34,7 @@ from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest
 from barnabas.protocol.messages.sync_group import SyncGroupRequest
 from barnabas.protocol.messages.txn_offset_commit import TxnOffsetCommitRequest
 from barnabas.replicated.answers import Decision, Waiter
-from barnabas.replicated.contact import CONTACT_SECONDS
+from barnabas.replicated.contact import CONTACT_SECONDS, HEARTBEAT_SECONDS
 from barnabas.replicated.groups import offsets_commit, offsets_expiry
 from barnabas.replicated.groups.classic_group import ClassicGroup
 from barnabas.replicated.groups.classic_join import ClassicJoins, Join, check_join, refusal
@@ -362,6 +362,11 @@ class GroupCoordinator:
         group = self.groups.get(group_id)
         if isinstance(group, ClassicGroup) and (member := group.members.get(member_id)) is not None:
             return Result([], self._rebalances.stop_waiting(group, member))
+        return Result([], [])
+
+    def abandoned(self, group_id: str, member_id: str, now: float) -> Decision:
+        """The member's client seems to have joined anew. Unless the member sends a heartbeat, its session ends soon."""
+        self._hurry((SESSION, group_id, member_id), now + HEARTBEAT_SECONDS)
         return Result([], [])
 
     def _hurry(self, key: DeadlineKey, time: float) -> None:

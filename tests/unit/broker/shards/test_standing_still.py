@@ -13,7 +13,7 @@ import trio.testing
 
 from barnabas.broker.late_requests import LateRequests
 from barnabas.protocol.errors import ErrorCode
-from barnabas.replicated.contact import CONTACT_SECONDS
+from barnabas.replicated.contact import CONTACT_SECONDS, HEARTBEAT_SECONDS
 from barnabas.replicated.groups.config import GroupConfig
 from barnabas.replicated.transactions.metadata import TransactionState
 from barnabas.server.timers import Timers
@@ -249,6 +249,25 @@ def test_a_late_commit_does_not_tell_that_a_member_lives(classic: GroupHarness) 
     assert committed.topics[0].partitions[0].error_code == ErrorCode.NONE
     classic.advance(CONTACT_SECONDS + 1)
     assert classic.ask(heartbeat("c-1", 1)).code == ErrorCode.UNKNOWN_MEMBER_ID
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "is_removed"),
+    [
+        pytest.param([], [], True, id="it was given up"),
+        pytest.param([heartbeat("c-1", 1)], [], False, id="it has sent heartbeats on this connection"),
+        pytest.param([], [heartbeat("c-1", 1)], False, id="it only shares the connection"),
+    ],
+)
+def test_a_new_coordinator_does_not_wait_for_an_id_that_its_client_has_given_up(
+    classic: GroupHarness, before: list[Any], after: list[Any], is_removed: bool
+) -> None:
+    handle = LateRequests(FakeCoordinators(classic)).noting(lambda request: classic.ask(request.body, 3) and None)
+    connection = FakeConnection()
+    for body in (*before, commit({"t": {0: 5}}, "c-1", 1), join(), *after):
+        handle(SimpleNamespace(connection=connection, body=body))
+    classic.advance(HEARTBEAT_SECONDS + 1)
+    assert (classic.ask(heartbeat("c-1", 1)).code == ErrorCode.UNKNOWN_MEMBER_ID) == is_removed
 
 
 def test_nobody_waits_for_a_join_whose_sender_is_gone(classic: GroupHarness) -> None:
