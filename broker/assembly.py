@@ -103,6 +103,7 @@ class Assembly:
         self._inter_broker_listener = inter_broker_listener(settings)
         self._to_brokers = ChangeableLink(self._inter_broker_listener, settings, environment.network)
         self._to_controllers = network_to(controller_listener(settings), settings, environment.network)
+        self._peers: list[PeerChannels] = []
         self.timers = Timers()
         self.background = EventLoopBackground(nursery, environment.threads, at_once=settings.int("background.threads"))
         self.cache = MetadataCache()
@@ -282,13 +283,15 @@ class Assembly:
         return replicas
 
     def _make_peers(self, name: str) -> PeerChannels:
-        return PeerChannels(
+        peers = PeerChannels(
             self._to_brokers,
             self._nursery,
             self._broker_address,
             client_id=f"broker-{self.broker_id}-{name}",
             request_timeout=self._settings.seconds("request.timeout.ms"),
         )
+        self._peers.append(peers)
+        return peers
 
     def _make_transactions(self) -> Transactions:
         producer_ids = ProducerIds(
@@ -373,6 +376,9 @@ class Assembly:
         """Apply the change to replicas first, because coordinators read their new state."""
         log_unusable_settings(image, delta)
         self.quotas.configure(image.quotas)
+        for broker_id in delta.cluster.lost():
+            for peers in self._peers:
+                peers.disconnect(broker_id)
         if delta.configs:
             self.config_view.changeable.configure(image.configs)
         if self.lifecycle.failure is None:
@@ -387,9 +393,9 @@ class Assembly:
         return NodeAddress(leader.id, leader.endpoint.host, leader.endpoint.port)
 
     def _controller_moved(self) -> None:
-        self._channel.leader_moved()
-        self._isr_channel.leader_moved()
-        self._assignments_channel.leader_moved()
+        leader = self.quorum.leader
+        for channel in (self._channel, self._isr_channel, self._assignments_channel):
+            channel.leader_moved(None if leader is None else leader.epoch)
         if self._heartbeats is not None:
             self._heartbeats.leader_moved()
 

@@ -82,6 +82,7 @@ class ControllerChannel:
         self._is_hopeless = is_hopeless
         self._connection: ClientConnection | None = None
         self._connected_to: NodeAddress | None = None
+        self._epoch: int | None = None
         self._connecting = trio.Lock()
         self._leader_moved = trio.Event()
 
@@ -119,10 +120,15 @@ class ControllerChannel:
                 backoff = min(backoff * 2, MAX_BACKOFF)
         raise ControllerUnavailable(last_reason, may_have_arrived=may_have_arrived)
 
-    def leader_moved(self) -> None:
-        """Another node may be the active controller now. Send it the requests that wait for the old one."""
-        leader = self._locate()
-        if leader is not None and leader != self._connected_to:
+    def leader_moved(self, epoch: int | None = None) -> None:
+        """Another node may be the active controller now. Send it the requests that wait for the old one.
+
+        The same node in a new `epoch` of the quorum counts as another: its name may now stand for another host.
+        """
+        leader, before = self._locate(), self._epoch
+        if epoch is not None:
+            self._epoch = epoch
+        if leader is not None and (leader != self._connected_to or before not in (None, self._epoch)):
             self.close()
             self._leader_moved.set()
             self._leader_moved = trio.Event()

@@ -6,6 +6,9 @@ while producers are waiting for the in-sync replicas.
 The task drives a `ReplicaFetcher`: it sends the core's requests, applies the outcomes to the logs, and sends the next
 fetch at once. With `flush.messages=1` it first waits until the new records are synced, because the next fetch tells the
 leader that this broker has them.
+
+A fetcher without partitions does not wait long for its last answer. A leader whose host has vanished never closes the
+connection. If it came back and led again, its followers would otherwise still be waiting there.
 """
 
 from __future__ import annotations
@@ -14,6 +17,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import nullcontext
 from dataclasses import replace
+from math import inf
 from typing import TYPE_CHECKING, Final, cast
 
 import trio
@@ -40,6 +44,7 @@ _LATEST: Final = -1
 _EARLIEST_LOCAL: Final = -4
 _MIN_RECONNECT: Final = 0.02
 _MAX_RECONNECT: Final = 1.0
+_LAST_ANSWER_SECONDS: Final = 1.0
 _CATCH_UP_BYTES: Final = 1 << 20
 """The size limit of an answer for replicas that are not in sync, unless its first batch is larger."""
 
@@ -128,12 +133,14 @@ class LeaderFetcher:
         self._connection: ClientConnection | None = None
         self._replies: deque[Reply] = deque()
         self._changed = trio.Event()
+        self._attempt = trio.CancelScope()
         self._troubles: set[tuple[str, str]] = set()
 
     def add(self, partition: Partition) -> None:
         """Fetch this partition from the end of its log, in its current leader epoch."""
         replica_log = partition.log
         self._partitions[partition.key] = partition
+        self._attempt.deadline = inf
         self._core.add(
             partition.key,
             partition.leader_epoch,
@@ -149,19 +156,23 @@ class LeaderFetcher:
         self._partitions.pop(key, None)
         self._core.remove(key)
         self._changed.set()
+        if not self._partitions:
+            self._attempt.deadline = trio.current_time() + _LAST_ANSWER_SECONDS
 
     async def run(self) -> None:
         """Connect, fetch, and reconnect while there is something to fetch."""
         backoff = _MIN_RECONNECT
         async with trio.open_nursery() as nursery:
             while self._partitions:
+                self._attempt = trio.CancelScope()
                 try:
-                    self._connection = await self._connect(nursery)
-                    if self._connection is not None:
-                        self._fetchers.lost_leaders.find(self.leader_id)
-                        self._connection.on_close(self._connection_closed)
-                        backoff = _MIN_RECONNECT
-                        await self._fetch(self._connection)
+                    with self._attempt:
+                        self._connection = await self._connect(nursery)
+                        if self._connection is not None:
+                            self._fetchers.lost_leaders.find(self.leader_id)
+                            self._connection.on_close(self._connection_closed)
+                            backoff = _MIN_RECONNECT
+                            await self._fetch(self._connection)
                 except (ConnectionLost, WireError) as error:
                     self._tell("cannot fetch", str(error))
                 finally:
@@ -229,7 +240,7 @@ class LeaderFetcher:
 
     async def _wait_for_change(self) -> None:
         deadline = self._core.next_deadline()
-        with trio.move_on_at(float("inf") if deadline is None else deadline):
+        with trio.move_on_at(inf if deadline is None else deadline):
             await self._changed.wait()
 
     def _nudge(self) -> bool:

@@ -54,6 +54,12 @@ class PeerChannels:
         except (ConnectionLost, WireError) as error:
             raise PeerUnavailable(f"broker {broker_id}: {error}") from None
 
+    def disconnect(self, broker_id: int) -> None:
+        """The broker is fenced or has restarted. If its host has vanished, the connection would never tell."""
+        known = self._connections.pop(broker_id, None)
+        if known is not None:
+            known[1].close("the broker was fenced, or has restarted")
+
     async def _connected(self, broker_id: int) -> ClientConnection:
         async with self._connecting.setdefault(broker_id, trio.Lock()):
             address = self._address_of(broker_id)

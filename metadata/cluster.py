@@ -209,6 +209,16 @@ class ClusterDelta:
             return self.brokers[broker_id]
         return self.image.brokers.get(broker_id)
 
+    def lost(self) -> list[int]:
+        """The brokers that were alive before, and have since been fenced, removed or restarted."""
+        return [
+            broker_id
+            for broker_id, now in self.brokers.items()
+            if (before := self.image.brokers.get(broker_id)) is not None
+            and not before.fenced
+            and (now is None or now.fenced or now.epoch != before.epoch)
+        ]
+
     def replay_register(self, record: RegisterBrokerRecord) -> None:
         """A broker registered."""
         self.brokers[record.broker_id] = BrokerRegistration.from_record(record)

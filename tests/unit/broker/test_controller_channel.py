@@ -178,6 +178,22 @@ async def test_a_silent_controller_is_left_when_the_leader_moves(autojump_clock:
         assert trio.current_time() - started < 1.0
 
 
+async def test_a_silent_connection_is_left_when_its_controller_is_elected_again(autojump_clock: MockClock) -> None:
+    async with world() as w:
+        channel = w.channel()
+        channel.leader_moved(1)
+
+        async def come_back() -> None:
+            await trio.sleep(0.5)
+            w.one.answers[ApiKey.ENVELOPE] = create_topics()
+            channel.leader_moved(2)
+
+        w.one.answers[ApiKey.ENVELOPE] = lambda _: w.nursery.start_soon(come_back)
+        started = trio.current_time()
+        await Forwarder(channel).forward(ORIGIN, REQUEST, 7)
+        assert trio.current_time() - started < 1.0
+
+
 async def test_no_controller_in_time(autojump_clock: MockClock) -> None:
     async with world() as w:
         w.leader = None

@@ -178,6 +178,26 @@ async def test_a_leader_that_goes_away_is_looked_for(tmp_path: Path, autojump_cl
         await settle(both, until=lambda: both.end(both.follower) == 2)
 
 
+async def test_a_leader_that_comes_back_on_another_host_is_not_awaited_on_the_old_connection(
+    tmp_path: Path, autojump_clock: MockClock
+) -> None:
+    async with pair(tmp_path) as both:
+        api = both.server.table.find(ApiKey.FETCH)
+        assert api is not None
+        unanswered: list[object] = []
+        answer, api.handler = api.handler, unanswered.append
+        both.lead()
+        await settle(both, until=lambda: unanswered)
+        both.follower.manager.fetchers.stop(both.follower.partition("t0"))
+        await trio.sleep(3)
+        api.handler = answer
+        both.lead(1)
+        started = trio.current_time()
+        request = both.leader.produce(("t0", 0, batch(b"a")))
+        await settle(both, until=lambda: both.end(both.follower) == 1 and not request.waits)
+        assert trio.current_time() - started < 0.5
+
+
 async def test_a_leader_is_lost_from_when_its_connection_breaks_until_there_is_another(
     tmp_path: Path, autojump_clock: MockClock
 ) -> None:
