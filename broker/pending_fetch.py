@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from barnabas.broker.divergence import diverging_epoch
 from barnabas.broker.fetch_session import FetchContext, SessionPartition, TopicKey
 from barnabas.broker.replication_throttle import later
+from barnabas.broker.whole_batches import whole_batches
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.storage.disk import LogSlice, StorageError
@@ -98,6 +99,7 @@ class FetchParams:
         "max_wait",
         "may_read",
         "min_bytes",
+        "quota",
         "rack",
         "read_committed",
         "replica_epoch",
@@ -128,6 +130,8 @@ class FetchParams:
         self.read_committed = read_committed
         self.rack = rack
         self.may_read = may_read
+        self.quota: Callable[[], int | None] | None = None
+        """Returns the most bytes that the client's quota allows now, or None if it has no quota."""
         # Followers serve consumers since v11, in which the answer can name them. Replicas copy only from the leader.
         self.leader_only = replica_id >= 0 or version < 11
 
@@ -244,7 +248,9 @@ class PendingFetch:
     def _look(self) -> None:
         """Check the changed partitions, within the size limits."""
         params = self._params
-        left, first = params.max_bytes, True
+        allowed = None if params.quota is None else params.quota()
+        most = params.max_bytes if allowed is None else min(params.max_bytes, allowed)
+        left, first = most, allowed != 0
         self._looks, self._urgent, self._lost = [], False, 0
         self._limited = self._held_back = 0
         for asked in self._context.session.to_look_at():
@@ -259,6 +265,8 @@ class PendingFetch:
                     asked.partition = None
                     asked.partition = partition = self._find(asked, look.data)
                 self._look_at(partition, asked, look, min(asked.max_bytes, left), first)
+                if allowed is not None and look.records is not None:
+                    look.records = whole_batches(look.records)
             except WireError as error:
                 self._refuse(look, error.code)
             except StorageError as error:
@@ -267,9 +275,9 @@ class PendingFetch:
             if look.records is not None:
                 first = False
                 left = max(0, left - look.records.size)
-        self._bytes = (
-            params.max_bytes - left if left else sum(look.records.size for look in self._looks if look.records)
-        )
+        self._bytes = most - left if left else sum(look.records.size for look in self._looks if look.records)
+        if allowed is not None and self._bytes >= allowed // 2:
+            self._urgent = True  # the quota may never allow `min_bytes`, and whole batches seldom fill it exactly
 
     def _find(self, asked: SessionPartition, data: PartitionData) -> Partition:
         try:

@@ -7,6 +7,7 @@ quota.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Final
 
 from barnabas.metadata.quotas import CONTROLLER_MUTATION_RATE, QuotasImage
@@ -53,7 +54,7 @@ class MutationQuota:
 
     def __init__(self, burst: float = 11.0) -> None:
         """`burst`: `controller.quota.window.num` windows of `controller.quota.window.size.seconds`."""
-        self._quota: Final = Quota(CONTROLLER_MUTATION_RATE, burst)
+        self._quota: Final = Quota(CONTROLLER_MUTATION_RATE, partial(TokenBucket, burst=burst))
         self._configured = QuotasImage()
 
     def of_request(

@@ -91,6 +91,7 @@ class Connection:
         "active_at",
         "close_reason",
         "closed",
+        "has_paused",
         "listener",
         "login",
         "peer",
@@ -112,6 +113,8 @@ class Connection:
         self.login: Final = None if context.logins is None else context.logins.begin()
         """The client's login, if the listener has SASL."""
         self.quotas: Final = context.quotas
+        self.has_paused = False
+        """Whether the client has sat out a pause on this connection."""
         self.software = ""
         """The client's name and version, if it has sent them with ApiVersions."""
         self.closed = False
@@ -249,6 +252,7 @@ class Connection:
     def _unmute(self) -> None:
         self._unmute_timer = None
         self._pipeline.is_muted = False
+        self.has_paused = True
         self._maybe_resume()
 
     def open(self, slot: Slot) -> None:

@@ -3,10 +3,16 @@
 Of all entities that match a client, the most specific one with a limit applies, in Kafka's order. A user's limit is
 shared by all of that user's clients. A client id's limit is shared by all users with that id. A default gives each user
 or client id a separate limit.
+
+A pause holds up only one connection, and a client can open another. So a consumer's quota also limits each answer
+before it is read. A producer's request has already arrived when it is counted, so each new connection gets one request
+through, as in Apache Kafka.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 from barnabas.metadata.quotas import (
@@ -21,9 +27,11 @@ from barnabas.metadata.quotas import (
     Entity,
     QuotasImage,
 )
-from barnabas.server.token_bucket import TokenBucket
+from barnabas.server.token_bucket import ForgetfulBucket, TokenBucket
 
 _FORGET_ABOVE: Final = 100
+_SHORTEST_PAUSE: Final = 0.001
+"""Seconds. Answers name pauses in whole milliseconds."""
 _KEYS: Final[tuple[str, ...]] = (
     PRODUCER_BYTE_RATE,
     CONSUMER_BYTE_RATE,
@@ -34,11 +42,11 @@ _KEYS: Final[tuple[str, ...]] = (
 
 
 class Quota:
-    """One kind of quota, such as `producer_byte_rate`. An idle client saves up at most `burst` seconds' worth."""
+    """One kind of quota, such as `producer_byte_rate`. `new_bucket` makes a bucket for a limit."""
 
-    def __init__(self, key: str, burst: float) -> None:
+    def __init__(self, key: str, new_bucket: Callable[[float], TokenBucket]) -> None:
         self.key: Final = key
-        self._burst: Final = burst
+        self._new_bucket: Final = new_bucket
         self._limits: dict[Entity, float] = {}
         self._buckets: dict[Entity, TokenBucket] = {}
         self._forget_above = _FORGET_ABOVE
@@ -79,7 +87,7 @@ class Quota:
             if len(self._buckets) >= self._forget_above:
                 self._buckets = {key: each for key, each in self._buckets.items() if not each.is_full(now)}
                 self._forget_above = max(2 * len(self._buckets), _FORGET_ABOVE)
-            bucket = self._buckets[entity] = TokenBucket(limit, self._burst)
+            bucket = self._buckets[entity] = self._new_bucket(limit)
         bucket.limit = limit
         return bucket
 
@@ -89,15 +97,17 @@ class ClientQuotas:
 
     def __init__(self, window_count: int, window_seconds: float) -> None:
         """`quota.window.num` and `quota.window.size.seconds`."""
-        burst = (window_count - 1) * window_seconds
+        self._burst: Final = (window_count - 1) * window_seconds
+        strict = partial(TokenBucket, burst=self._burst)
+        forgetful = partial(ForgetfulBucket, count=window_count, window=window_seconds)
         self.throttled: Final[dict[str, int]] = dict.fromkeys(_KEYS, 0)
         """Requests after which a client had to pause, by the quota with the longest pause."""
         self.pauses: Final[dict[str, float]] = dict.fromkeys(_KEYS, 0.0)
         """The seconds of these pauses."""
-        self._produced: Final = Quota(PRODUCER_BYTE_RATE, burst)
-        self._consumed: Final = Quota(CONSUMER_BYTE_RATE, burst)
-        self._worked: Final = Quota(REQUEST_PERCENTAGE, burst)
-        self._connections: Final = Quota(CONNECTION_CREATION_RATE, burst)
+        self._produced: Final = Quota(PRODUCER_BYTE_RATE, forgetful)
+        self._consumed: Final = Quota(CONSUMER_BYTE_RATE, strict)
+        self._worked: Final = Quota(REQUEST_PERCENTAGE, forgetful)
+        self._connections: Final = Quota(CONNECTION_CREATION_RATE, strict)
         self._window: Final = window_seconds
         self.is_on = False
         """Whether any limit is set."""
@@ -116,17 +126,46 @@ class ClientQuotas:
         if (bucket := self._worked.of(user, client_id, now)) is not None:
             bucket.take(100 * seconds, now)
 
+    def produced(self, user: str, client_id: str, size: int, now: float) -> float:
+        """Record that a Produce request of this many bytes has arrived. Returns the seconds until the next one may."""
+        bucket = self._produced.of(user, client_id, now)
+        if bucket is None:
+            return 0.0
+        bucket.take(size, now)
+        return bucket.pause(now)
+
+    def may_consume(self, user: str, client_id: str, now: float, *, has_paused: bool) -> int | None:
+        """The most bytes of records for a consumer's next answer. 0: none, not even one batch. None: it has no quota.
+
+        A consumer that has used up its quota gets nothing on a new connection. A connection that `has_paused` gets its
+        turn even if another one was quicker, so that consumers who share a quota do not starve each other.
+        """
+        bucket = self._consumed.of(user, client_id, now)
+        if bucket is None:
+            return None
+        if bucket.pause(now) >= _SHORTEST_PAUSE + (self._burst if has_paused else 0.0):
+            return 0
+        return max(int(bucket.left(now)), int(bucket.limit * self._window), 1)
+
     def pause_after(
-        self, user: str, client_id: str, now: float, *, produced: int = 0, consumed: int = 0, asked: float = 0.0
+        self,
+        user: str,
+        client_id: str,
+        now: float,
+        *,
+        has_produced: bool = False,
+        consumed: int | None = None,
+        asked: float = 0.0,
     ) -> float:
-        """The seconds for which a client must pause after a request that produced or consumed this many bytes. The
+        """The seconds for which a client must pause after an answer. `consumed` is the size of an answer to Fetch. The
         controller may have `asked` for a pause.
         """
         pauses = {CONTROLLER_MUTATION_RATE: asked}
-        for quota, size in ((self._produced, produced), (self._consumed, consumed)):
-            if size and (bucket := quota.of(user, client_id, now)) is not None:
-                bucket.take(size, now)
-                pauses[quota.key] = bucket.pause(now)
+        if has_produced and (bucket := self._produced.of(user, client_id, now)) is not None:
+            pauses[PRODUCER_BYTE_RATE] = bucket.pause(now)
+        if consumed is not None and (bucket := self._consumed.of(user, client_id, now)) is not None:
+            bucket.take(consumed, now)
+            pauses[CONSUMER_BYTE_RATE] = min(bucket.pause(now), self._burst + self._window)
         if (bucket := self._worked.of(user, client_id, now)) is not None:
             pauses[REQUEST_PERCENTAGE] = min(bucket.pause(now), self._window)
         key = max(pauses, key=pauses.__getitem__)

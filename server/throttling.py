@@ -1,11 +1,12 @@
 """Applies quotas to requests (KIP-219). The answer leaves at once, and says how long the client must pause.
 
-The client's connection is not read for that time, so it pauses whether it heeds the answer or not. In Apache Kafka, the
-answer to a consumer that must pause has no records. Here it has the records that were already read.
+The client's connection is not read for that time, so it pauses whether it heeds the answer or not. A Produce request
+counts when it arrives, because its client may send many more, or leave, before the answer.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 import trio
@@ -46,12 +47,13 @@ def throttled(request: Charged, message: ResponseMessage | None, parts: list[Par
     connection, key = request.connection, request.header.api_key
     if connection.quotas is None or _is_from_node(request):
         return parts
+    count_arrival(request, trio.current_time())
     pause = connection.quotas.pause_after(
         request.principal.name,
         request.header.client_id or "",
         trio.current_time(),
-        produced=request.size if key == ApiKey.PRODUCE else 0,
-        consumed=sum(map(len, parts)) if key == ApiKey.FETCH else 0,
+        has_produced=key == ApiKey.PRODUCE,
+        consumed=_consumed(message, parts) if key == ApiKey.FETCH else None,
         asked=getattr(message, "throttle_time_ms", 0) / 1000,
     )
     milliseconds = min(round(1000 * pause), _LONGEST_MS)
@@ -62,6 +64,30 @@ def throttled(request: Charged, message: ResponseMessage | None, parts: list[Par
         return parts
     ask_to_pause(message, milliseconds)
     return framing.encode_response(request.header.correlation_id, message, request.header.api_version)
+
+
+def _consumed(message: Any, parts: list[Part]) -> int:
+    """An answer without records is free. Otherwise consumers that wait for their quota would use it up by asking."""
+    has_records = any(data.records for topic in message.responses for data in topic.partitions)
+    return sum(map(len, parts)) if has_records else 0
+
+
+def consumer_quota(request: Charged) -> Callable[[], int | None] | None:
+    """A function that returns what `ClientQuotas.may_consume` allows this Fetch. None if nobody has a quota."""
+    connection, quotas = request.connection, request.connection.quotas
+    if quotas is None or not quotas.is_on:
+        return None
+    user, client_id = request.principal.name, request.header.client_id or ""
+    return lambda: quotas.may_consume(user, client_id, trio.current_time(), has_paused=connection.has_paused)
+
+
+def count_arrival(request: Charged, now: float) -> None:
+    """Charge a producer for its request. If that was too much, read no more of its requests for now."""
+    quotas = request.connection.quotas
+    if quotas is not None and request.header.api_key == ApiKey.PRODUCE:
+        pause = quotas.produced(request.principal.name, request.header.client_id or "", request.size, now)
+        if pause:
+            request.connection.mute(pause)
 
 
 def ask_to_pause(message: Any, milliseconds: int) -> None:

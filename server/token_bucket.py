@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from math import inf
 from typing import Final
 
@@ -32,6 +33,11 @@ class TokenBucket:
         pause = -self._tokens / self.limit
         return pause if now + pause > now else 0.0
 
+    def left(self, now: float) -> float:
+        """The tokens in the bucket. Negative if it is overdrawn."""
+        self._fill(now)
+        return self._tokens
+
     def is_full(self, now: float) -> bool:
         """Whether the bucket is as good as a new one."""
         self._fill(now)
@@ -40,3 +46,37 @@ class TokenBucket:
     def _fill(self, now: float) -> None:
         self._tokens = min(self._tokens + self.limit * (now - self._filled_at), self.limit * self._burst)
         self._filled_at = now
+
+
+class ForgetfulBucket(TokenBucket):
+    """A bucket that is never overdrawn by more than was taken lately. It forgets what was taken `count` windows of
+    `window` seconds after the time that this alone would have taken at the limit.
+
+    It is for usage that the broker cannot refuse. A client that reconnects instead of pausing would otherwise build up
+    a debt of hours, which the next patient client with its name would have to pay.
+    """
+
+    __slots__ = ("_memory", "_recent", "_window", "_windows")
+
+    def __init__(self, limit: float, count: int, window: float) -> None:
+        super().__init__(limit, (count - 1) * window)
+        self._window: Final = window
+        self._memory: Final = count * window
+        self._windows: Final[deque[tuple[float, float]]] = deque()  # when each began, and what was taken in it
+        self._recent = 0.0
+
+    def take(self, amount: float, now: float) -> None:
+        super().take(amount, now)
+        windows = self._windows
+        began, taken = windows.pop() if windows and now < windows[-1][0] + self._window else (now, 0.0)
+        windows.append((began, taken + amount))
+        self._recent += amount
+
+    def _fill(self, now: float) -> None:
+        super()._fill(now)
+        while self._windows and self._is_old(*self._windows[0], now):
+            self._recent -= self._windows.popleft()[1]
+        self._tokens = max(self._tokens, -self._recent) if self._windows else self.limit * self._burst
+
+    def _is_old(self, began: float, taken: float, now: float) -> bool:
+        return began + taken / self.limit + self._memory <= now

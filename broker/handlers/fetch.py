@@ -21,6 +21,7 @@ from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.types import METADATA_TOPIC_UUID
 from barnabas.server.dispatch import Handler, Request
 from barnabas.server.permissions.needs import asks, name_of
+from barnabas.server.throttling import consumer_quota
 
 if TYPE_CHECKING:
     from barnabas.broker.replica_manager import ReplicaManager
@@ -36,7 +37,10 @@ _WITH_NEW_LEADER: Final = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LE
 
 def make_handler(parts: BrokerParts) -> Handler:
     return FetchHandler(
-        parts.replicas, max_bytes=parts.settings.int("fetch.max.bytes"), metadata_log=parts.metadata_log
+        parts.replicas,
+        max_bytes=parts.settings.int("fetch.max.bytes"),
+        metadata_log=parts.metadata_log,
+        quota_of=consumer_quota,
     ).handle
 
 
@@ -49,12 +53,14 @@ class FetchHandler:
         *,
         max_bytes: int,
         metadata_log: Callable[[Request[FetchRequest]], bool] = lambda request: False,
+        quota_of: Callable[[Request[FetchRequest]], Callable[[], int | None] | None] = lambda request: None,
     ) -> None:
         """`max_bytes` is `fetch.max.bytes`. Only a single first batch can make an answer larger. `metadata_log` gets
-        requests for the metadata log, and returns whether it has answered.
+        requests for the metadata log, and returns whether it has answered. `quota_of` is `throttling.consumer_quota`.
         """
         self._manager: Final = manager
         self._metadata_log: Final = metadata_log
+        self._quota_of: Final = quota_of
         self._max_bytes: Final = max_bytes
 
     def handle(self, request: Request[FetchRequest]) -> None:
@@ -70,6 +76,8 @@ class FetchHandler:
         params = read_params(request.body, request.version, self._max_bytes)
         if request.subject is not None and not params.from_follower:
             self._check_rights(request, context, params)
+        if not params.from_follower:
+            params.quota = self._quota_of(request)
         PendingFetch(manager, context, params, lambda response: self._reply(request, params, response)).start()
 
     def _check_rights(self, request: Request[FetchRequest], context: FetchContext, params: FetchParams) -> None:

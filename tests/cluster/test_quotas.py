@@ -60,6 +60,21 @@ async def test_our_clients_get_what_they_may_have(running: Cluster) -> None:
         assert trio.current_time() - started >= (COUNT - 4) * SIZE / LIMIT - 1
 
 
+async def test_readers_that_connect_anew_get_no_more(running: Cluster) -> None:
+    with trio.fail_after(SECONDS):
+        async with Admin(running.bootstrap) as admin, Producer(running.bootstrap) as producer:
+            await admin.create_topics([NewTopic("exported", 12, 1)])
+            for number in range(120):
+                await producer.send("exported", bytes(SIZE), partition=number % 12)
+        await limit(running, "export", "consumer_byte_rate")
+        started, read = trio.current_time(), 0
+        for _ in range(3):
+            async with Consumer(running.bootstrap, client_id="export") as consumer:
+                await consumer.assign({("exported", partition): "earliest" for partition in range(12)})
+                read += SIZE * len(await consumer.read(1000))
+        assert 3 * SIZE <= read <= LIMIT * (3 + trio.current_time() - started)
+
+
 async def test_librdkafka_is_told_and_held_up(running: Cluster) -> None:
     with trio.fail_after(SECONDS):
         await limit(running, "other", "producer_byte_rate")

@@ -48,6 +48,59 @@ def test_a_client_that_pauses_gets_its_limit_and_not_more(seed: int) -> None:
     assert used / now == pytest.approx(100, rel=0.01)
 
 
+def limited(key: str, value: float, windows: int = 11) -> ClientQuotas:
+    quotas = ClientQuotas(windows, 1.0)
+    quotas.configure(image(({"client-id": None}, key, value)))
+    return quotas
+
+
+@pytest.mark.parametrize("windows", [1, 2, 11])
+def test_a_consumer_gains_nothing_by_reconnecting(windows: int) -> None:
+    quotas, read = limited(CONSUMED, 1000.0, windows), 0
+    for step in range(1000):
+        size = quotas.may_consume("u", "c", step / 10, has_paused=False)
+        assert size is not None
+        assert quotas.pause_after("u", "c", step / 10, consumed=size) <= 1.001
+        read += size
+    assert 90_000 <= read <= 1000 * (windows + 100)
+
+
+def test_consumers_that_share_a_quota_take_turns() -> None:
+    quotas = limited(CONSUMED, 1000.0)
+    read, wakes = [0] * 3, [0.0] * 3
+    while (now := min(wakes)) < 1000:
+        number = wakes.index(now)
+        size = quotas.may_consume("u", "c", now, has_paused=now > 0) or 0
+        read[number] += size
+        wakes[number] = now + quotas.pause_after("u", "c", now, consumed=size)
+    assert sum(read) == pytest.approx(1_000_000, rel=0.02)
+    assert min(read) > 300_000
+
+
+def test_a_huge_batch_is_paid_off_in_short_pauses() -> None:
+    quotas = limited(CONSUMED, 1000.0)
+    assert quotas.pause_after("u", "c", 0.0, consumed=110_000) == 11
+    assert quotas.may_consume("u", "c", 80.0, has_paused=True) == 0
+    assert quotas.may_consume("u", "c", 100.0, has_paused=False) == 1000
+
+
+def test_producers_that_never_paused_leave_no_debt_of_hours() -> None:
+    quotas = limited(PRODUCED, 1000.0)
+    pauses = [quotas.produced("u", "c", 20_000, 5.0 * run) for run in range(1000)]
+    assert max(pauses) == 140, "the requests of the last 20 + 11 seconds"
+    assert quotas.produced("u", "c", 100, 5040.0) == 0
+
+
+def test_a_producer_that_pauses_gets_its_limit() -> None:
+    quotas, rng = limited(PRODUCED, 100.0), random.Random(1)
+    now = used = 0.0
+    while now < 50_000:
+        size = rng.choice((1, 10, 100, 20_000))
+        used += size
+        now += max(quotas.produced("u", "c", size, now), 0.001)
+    assert used / now == pytest.approx(100, rel=0.01)
+
+
 def test_the_most_specific_quota_counts() -> None:
     """Each of these has a value of its own, and they are taken away one by one."""
     entities: list[dict[str, str | None]] = [
@@ -60,7 +113,7 @@ def test_the_most_specific_quota_counts() -> None:
         {"client-id": "c"},
         {"client-id": None},
     ]
-    quota = Quota(PRODUCED, burst=10.0)
+    quota = Quota(PRODUCED, lambda limit: TokenBucket(limit, 10.0))
     for first in range(len(entities)):
         left = [(names, PRODUCED, float(value)) for value, names in enumerate(entities, 1) if value > first]
         random.Random(first).shuffle(left)
@@ -73,7 +126,7 @@ def test_the_most_specific_quota_counts() -> None:
 
 
 def test_who_shares_a_quota() -> None:
-    quota = Quota(PRODUCED, burst=10.0)
+    quota = Quota(PRODUCED, lambda limit: TokenBucket(limit, 10.0))
 
     def shared(one: tuple[str, str], other: tuple[str, str]) -> bool:
         return quota.of(*one, 0.0) is quota.of(*other, 0.0)
@@ -91,7 +144,7 @@ def test_clients_that_are_gone_are_forgotten() -> None:
     quotas = ClientQuotas(11, 1.0)
     quotas.configure(image(({"client-id": None}, PRODUCED, 1.0)))
     for number in range(10_000):
-        quotas.pause_after("u", f"client-{number}", number / 10, produced=1)
+        quotas.produced("u", f"client-{number}", 1, number / 10)
     assert len(quotas._produced._buckets) < 1000
 
 
@@ -102,9 +155,10 @@ def test_the_longest_pause_counts() -> None:
         image(({"user": "u"}, PRODUCED, 10.0), ({"user": "u"}, WORKED, 1.0), ({"user": "u"}, CONSUMED, 9.0))
     )
     assert quotas.is_on
-    assert quotas.pause_after("v", "c", 0.0, produced=10**9) == 0
+    assert quotas.produced("v", "c", 10**9, 0.0) == 0
     assert quotas.pause_after("u", "c", 0.0, consumed=100, asked=0.5) == pytest.approx(100 / 9 - 10)
-    assert quotas.pause_after("u", "c", 0.0, produced=200, asked=0.5) == 10
+    assert quotas.produced("u", "c", 200, 0.0) == 10
+    assert quotas.pause_after("u", "c", 0.0, has_produced=True, asked=0.5) == 10
     quotas.worked("u", "c", 60.0, 0.0)
     assert quotas.pause_after("u", "c", 0.0) == 1, "no longer than a window"
     assert quotas.pause_after("u", "c", 0.0, asked=3) == 3
