@@ -12,8 +12,8 @@ A profile is a table of `~/.config/barnabas/config.toml` (or under XDG_CONFIG_HO
     command-config = "production.properties"
 
 The first of these that is set chooses the cluster: --bootstrap, bootstrap.servers of --command-config, --profile,
-BARNABAS_BOOTSTRAP, BARNABAS_PROFILE, the file's `profile`, 127.0.0.1:9092. A profile that the command did not ask for
-applies only to the cluster that the profile names.
+BARNABAS_BOOTSTRAP, BARNABAS_PROFILE, the file's `profile`, the cluster that `barnabas dev` runs in this directory,
+127.0.0.1:9092. A profile that the command did not ask for applies only to the cluster that the profile names.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.cli.failures import UsageError
+from barnabas.cli.local_cluster import find_local_cluster
 from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.protocol.dataclass import dataclass
 
@@ -103,6 +104,8 @@ def resolve(asked: Asked, environment: Mapping[str, str] | None = None) -> Acces
         found = found.over(_profile(asked.profile, _Profiles.read(env)))
     if found.bootstrap is None:
         found = found.over(_unasked(env))
+    if found.bootstrap is None:
+        found = found.over(_development_cluster())
     return Access(
         found.bootstrap if found.bootstrap is not None else DEFAULT_BOOTSTRAP,
         found.timeout if found.timeout is not None else DEFAULT_TIMEOUT,
@@ -123,6 +126,15 @@ def _unasked(env: Mapping[str, str]) -> Settings:
     profiles = _Profiles.read(env)
     name = env.get(PROFILE_VARIABLE) or profiles.default
     return Settings() if name is None else _profile(name, profiles)
+
+
+def _development_cluster() -> Settings:
+    """Leaves out the registry's password, which must not go to another registry that --registry names."""
+    local = find_local_cluster()
+    if local is None:
+        return Settings()
+    security = None if local.client_file is None else read_client_properties(local.client_file).security
+    return Settings(local.bootstrap, security=security)
 
 
 # -- profiles ----------------------------------------------------------------------------------------------------

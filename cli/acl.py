@@ -9,6 +9,7 @@ import typer
 
 from barnabas.cli.access import Access
 from barnabas.cli.acl_choice import Choice, is_address, operation_of, principal_of, without_effect
+from barnabas.cli.confirmation import Yes, confirm
 from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.fitting import say
 from barnabas.cli.options import AsJson, noun
@@ -128,6 +129,7 @@ def remove(
     host: Hosts = None,
     producer: AsProducer = False,
     consumer: AsConsumer = False,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
@@ -142,6 +144,7 @@ def remove(
         wanted = choice.filters(principal_of(user), AclPermission.ANY)
         return [acl for each in wanted for acl in await admin.delete_acls(each)]
 
+    confirm(access, f"Remove permissions of {user}", "Its running clients may be refused.", yes=yes)
     removed = sorted(with_admin(access, run), key=str)
     if as_json:
         show_json([_as_json(acl) for acl in removed])

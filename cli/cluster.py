@@ -8,6 +8,7 @@ from typing import Annotated, Any
 import typer
 
 from barnabas.cli.access import Access
+from barnabas.cli.confirmation import Yes, confirm, named
 from barnabas.cli.failures import UsageError
 from barnabas.cli.fitting import say
 from barnabas.cli.options import AsJson, noun, parse_places
@@ -57,6 +58,7 @@ def elect_leaders(
             "--unclean", help="Elect an out-of-sync replica if no other can lead. The records that it lacks are lost."
         ),
     ] = False,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
@@ -65,6 +67,13 @@ def elect_leaders(
     if unclean and not topic:
         raise UsageError("--unclean can lose records, so name the partitions: --topic TOPIC:0,2")
     wanted = parse_places(topic)
+    if unclean:
+        confirm(
+            access,
+            f"Elect out-of-sync leaders for {named('topic', topic or ())}",
+            "The records that they lack are lost.",
+            yes=yes,
+        )
     elected = with_admin(access, lambda admin: _elect(admin, wanted, unclean=unclean))
     outcomes: dict[str, Done | BrokerError] = {}
     for (name, number), error in elected.items():
@@ -93,6 +102,7 @@ async def _elect(admin: Admin, wanted: dict[str, Sequence[int]], *, unclean: boo
 @app.command("forget-broker")
 def forget_broker(
     broker: Annotated[int, typer.Argument(metavar="BROKER", min=0, show_default=False)],
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
@@ -102,6 +112,7 @@ def forget_broker(
     async def forget(admin: Admin) -> None:
         await admin.unregister_broker(broker)
 
+    confirm(access, f"Unregister broker {broker}", "Partitions that only it holds go offline.", yes=yes)
     with_admin(access, forget)
     show_outcomes({str(broker): Done(f"unregistered broker {broker}", {"forgotten": True})}, as_json=as_json)
 
@@ -109,6 +120,7 @@ def forget_broker(
 @app.command("forget-controller")
 def forget_controller(
     controller: Annotated[int, typer.Argument(metavar="CONTROLLER", min=0, show_default=False)],
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
@@ -118,6 +130,7 @@ def forget_controller(
     async def forget(admin: Admin) -> None:
         await admin.unregister_controller(controller)
 
+    confirm(access, f"Unregister controller {controller}", "Do this only if it will not come back.", yes=yes)
     with_admin(access, forget)
     done = Done(f"unregistered controller {controller}", {"forgotten": True})
     show_outcomes({str(controller): done}, as_json=as_json)

@@ -84,7 +84,7 @@ def alter(
         list[str] | None, typer.Option("--delete", metavar="NAME", help="Reset a setting to its default.")
     ] = None,
     validate_only: Annotated[
-        bool, typer.Option("--validate-only", help="Check the request, but change nothing.")
+        bool, typer.Option("--dry-run", "--validate-only", help="Check the request, but change nothing.")
     ] = False,
     as_json: AsJson = False,
     *,

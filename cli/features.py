@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 import typer
 
 from barnabas.cli.access import Access
+from barnabas.cli.confirmation import Yes, confirm
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.fitting import say
 from barnabas.cli.options import AsJson, noun
@@ -45,21 +46,26 @@ def alter(
         bool, typer.Option("--downgrade", help="Lower the levels instead of raising them. 0 switches a feature off.")
     ] = False,
     validate_only: Annotated[
-        bool, typer.Option("--validate-only", help="Check the request, but change nothing.")
+        bool, typer.Option("--dry-run", "--validate-only", help="Check the request, but change nothing.")
     ] = False,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
     """Raise features to these levels. Either all of them change, or none does."""
     levels = dict(map(_parse, changes))
+    confirm(access, f"Set {', '.join(changes)}", "Some levels cannot be changed back.", yes=yes or validate_only)
     with_admin(access, lambda admin: admin.update_features(levels, downgrade=downgrade, validate_only=validate_only))
     _show(levels, validate_only=validate_only, as_json=as_json)
 
 
 @app.command()
 def upgrade(
-    validate_only: Annotated[bool, typer.Option("--validate-only", help="Only check that it could be done.")] = False,
+    validate_only: Annotated[
+        bool, typer.Option("--dry-run", "--validate-only", help="Only check that it could be done.")
+    ] = False,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
@@ -80,6 +86,12 @@ def upgrade(
         await admin.update_features(levels, downgrade=False, validate_only=validate_only)
         return levels
 
+    confirm(
+        access,
+        "Raise metadata.version",
+        "This cannot be undone, and older nodes can no longer join.",
+        yes=yes or validate_only,
+    )
     _show(with_admin(access, raise_it), validate_only=validate_only, as_json=as_json)
 
 

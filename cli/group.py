@@ -9,6 +9,7 @@ from typing import Annotated
 import typer
 
 from barnabas.cli.access import Access
+from barnabas.cli.confirmation import Yes, confirm, named
 from barnabas.cli.failures import UsageError
 from barnabas.cli.group_reset import fetch_plan, parse_target, show_plan
 from barnabas.cli.group_view import fetch_lags, show_descriptions, show_lags, show_list
@@ -128,6 +129,7 @@ def remove_members(
     instance: Annotated[
         list[str] | None, typer.Option(metavar="INSTANCE", help="A static member. Can be repeated.")
     ] = None,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
@@ -135,6 +137,12 @@ def remove_members(
     """Remove static or stuck members from a group, so that other members get their partitions."""
     if not member and not instance:
         raise UsageError("which members? Give --member or --instance; `barnabas group describe` shows both")
+    confirm(
+        access,
+        f"Remove {named('member', [*(member or ()), *(instance or ())])} from group {group}",
+        "The group rebalances.",
+        yes=yes,
+    )
     removed = with_admin(
         access, lambda admin: admin.remove_members(group, member or (), instances=instance or (), reason="an operator")
     )
@@ -147,11 +155,13 @@ def remove_members(
 @app.command()
 def delete(
     groups: Groups,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
     """Delete groups that have no members, with their offsets."""
+    confirm(access, f"Delete {named('group', groups)}", "The committed offsets are lost.", yes=yes)
     deleted = with_admin(access, lambda admin: admin.delete_groups(groups))
     outcomes = {name: error or Done(f"deleted group {name}", {"deleted": True}) for name, error in deleted.items()}
     show_outcomes(outcomes, as_json=as_json)
@@ -161,12 +171,19 @@ def delete(
 def delete_offsets(
     group: Group,
     topic: Annotated[list[str], typer.Option("--topic", metavar="TOPIC[:PARTITION,...]", help="Can be repeated.")],
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
     """Delete a group's committed offsets for topics that it no longer subscribes to."""
     wanted = parse_places(topic)
+    confirm(
+        access,
+        f"Delete the offsets of group {group} for {named('topic', topic)}",
+        "The group forgets how far it has read.",
+        yes=yes,
+    )
     deleted = with_admin(access, lambda admin: _delete_offsets(admin, group, wanted))
     outcomes: dict[str, Done | BrokerError] = {
         f"{name}-{number}": error or Done(f"deleted the offset of {name}-{number}", {"deleted": True})

@@ -1,17 +1,21 @@
-"""Translates the options of Kafka's own tools, kcat and rpk into those of this command.
+"""Translates other spellings of an argument into the one that a command declares.
 
-Only unambiguous options are translated. They do not appear in the help or in completions, so that users have only one
-form to learn. A command's own options always take precedence.
+These are the options of Kafka's own tools, kcat and rpk, and the forms that other `barnabas` commands use for the same
+thing. Only unambiguous ones are translated. They do not appear in the help or in completions, so that users have only
+one form to learn. A command's own options always take precedence.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from typer.core import TyperCommand, TyperGroup
 
-NOUNS: Final[Mapping[str, str]] = {
+from barnabas.cli.durations import is_duration, parse_duration
+
+_PLURALS: Final[Mapping[str, str]] = {
     "topics": "topic",
     "groups": "group",
     "consumer-group": "group",
@@ -24,8 +28,33 @@ NOUNS: Final[Mapping[str, str]] = {
     "reassignments": "reassign",
     "logs": "log",
     "schemas": "schema",
+    "acls": "acl",
+    "users": "user",
+    "quotas": "quota",
+    "tokens": "token",
+    "disks": "disk",
 }
-VERBS: Final[Mapping[str, str]] = {"ls": "list", "rm": "delete", "remove": "delete", "show": "describe"}
+NOUNS: Final[Mapping[str, Sequence[str]]] = {other: (own,) for other, own in _PLURALS.items()}
+VERBS: Final[Mapping[str, Sequence[str]]] = {
+    "ls": ("list",),
+    "rm": ("delete", "remove"),
+    "remove": ("delete",),
+    "delete": ("remove",),
+    "show": ("describe",),
+    "describe": ("show",),
+}
+SPELLINGS: Final[Mapping[str, Sequence[str]]] = {
+    "--dry-run": ("--validate-only",),
+    "--client-id": ("--client",),
+    "--set": ("--config", "--add-config"),
+    "--delete": ("--delete-config",),
+    "--record-size": ("--message-size",),
+    "--replication-factor": ("--replicas",),
+    "--registry": ("--schema-registry",),
+    "--topic": ("-t",),
+    "--group": ("-g",),
+}
+"""Options, and the other spellings that every command with that option accepts."""
 
 _CLUSTER: Final[Mapping[str, Sequence[str]]] = {
     "--bootstrap-server": ("--bootstrap",),
@@ -43,6 +72,11 @@ _OPTIONS: Final[Mapping[str, Mapping[str, Sequence[str]]]] = {
         "--from-beginning": ("--from", "beginning"),
         "--offset": ("--from",),
         "-o": ("--from",),
+        "--since": ("--from",),
+        "--to-datetime": ("--from",),
+        "--by-duration": ("--from",),
+        "--records": ("--max-records",),
+        "-G": ("--group",),
         "--max-messages": ("--max-records",),
         "--num": ("--max-records",),
         "-n": ("--max-records",),
@@ -58,7 +92,6 @@ _OPTIONS: Final[Mapping[str, Mapping[str, Sequence[str]]]] = {
         "-p": ("--partition",),
     },
     "topic create": {
-        "--replicas": ("--replication-factor",),
         "--replica-assignment": ("--assignment",),
         "-p": ("--partitions",),
         "-r": ("--replication-factor",),
@@ -71,7 +104,8 @@ _OPTIONS: Final[Mapping[str, Mapping[str, Sequence[str]]]] = {
     "topic alter": {"--replica-assignment": ("--assignment",)},
     "reassign generate": {"--broker-list": ("--brokers",), "--topics-to-move-json-file": ("--topics-file",)},
     "perf produce": {"--num-records": ("--records",), "-n": ("--records",)},
-    "perf consume": {"--messages": ("--records",), "-n": ("--records",)},
+    "reassign execute": {"--save": ("--save-current",)},
+    "perf consume": {"--messages": ("--records",), "--max-records": ("--records",), "-n": ("--records",)},
     "perf end-to-end": {"-n": ("--records",)},
     "perf transactions": {"-n": ("--records",)},
 }
@@ -83,8 +117,13 @@ _ARGUMENTS: Final[Mapping[str, str]] = {
     "-g": "GROUP",
     "--transactional-id": "TRANSACTIONAL_ID",
     "--reassignment-json-file": "PLAN",
+    "--broker": "BROKER",
+    "--controller": "CONTROLLER",
+    "--subject": "SUBJECT",
+    "--user": "USER",
 }
-"""Options of other tools whose values are positional arguments here, with the metavar of each argument."""
+"""Options whose value is the first positional argument of some commands, with the metavar of that argument."""
+_NODE: Final = re.compile(r"(broker|controller)-(\d+)")
 
 
 class Verb(TyperCommand):
@@ -95,13 +134,13 @@ class Verb(TyperCommand):
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Translate the arguments, and then let click parse them."""
-        return super().parse_args(ctx, list(in_our_words(self, _path(ctx), args)))
+        return super().parse_args(ctx, in_our_words(self, _path(ctx), args))
 
 
 class Group(TyperGroup):
     """The commands of one noun. Their options may come before them, and other tools' verbs are understood."""
 
-    synonyms: Mapping[str, str] = VERBS
+    synonyms: Mapping[str, Sequence[str]] = VERBS
     verbs_as_options = True
     """Whether `--describe` may mean `describe`, as in Kafka's tools."""
 
@@ -111,8 +150,8 @@ class Group(TyperGroup):
 
     def own_name(self, ctx: Any, name: str) -> str:
         """Our name for a command."""
-        own = self.synonyms.get(name)
-        return own if own is not None and name not in (names := self.list_commands(ctx)) and own in names else name
+        names = self.list_commands(ctx)
+        return next((each for each in (name, *self.synonyms.get(name, ())) if each in names), name)
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Move the command in front of its options, and then let click parse them."""
@@ -156,35 +195,54 @@ def option_here(name: str) -> str:
     return _CLUSTER.get(name, (name,))[0]
 
 
-def in_our_words(command: Any, path: str, words: Sequence[str]) -> Iterator[str]:
-    """The arguments of a command with other tools' options replaced; `path` is its name as in `topic create`."""
-    takes_value = {
-        name: not option.is_flag
+def in_our_words(command: Any, path: str, words: Sequence[str]) -> list[str]:
+    """The arguments of a command with other spellings replaced; `path` is its name as in `topic create`."""
+    options = {
+        name: option
         for option in command.params
         if option.param_type_name == "option"
         for name in (*option.opts, *option.secondary_opts)
     }
-    known = {**_CLUSTER, **_OPTIONS.get(path, {})}
-    arguments = [each.metavar for each in command.params if each.param_type_name == "argument"]
+    spelt = {other: (own,) for own, others in SPELLINGS.items() for other in others}
+    known = {**spelt, **_CLUSTER, **_OPTIONS.get(path, {})}
+    subject = next((kind_of(each) for each in command.params if each.param_type_name == "argument"), None)
+    first: list[str] = []
+    ours: list[str] = []
     rest = iter(words)
     for word in rest:
-        if word == "--":
-            yield word
-            yield from rest
-            return
         name, equals, value = word.partition("=")
-        if not word.startswith("-") or name in takes_value:
-            yield word
-            if takes_value.get(name) and not equals:
-                yield from _next(rest)
-        elif name in known and (not known[name] or known[name][0] in takes_value):
-            yield from known[name]
-            if len(known[name]) == 1:
-                yield from [value] if equals else _next(rest)
-        elif name in _ARGUMENTS and arguments == [_ARGUMENTS[name]]:
-            yield from [value] if equals else _next(rest)
+        values = iter([value]) if equals else _next(rest)
+        if word == "--":
+            ours += [word, *rest]
+        elif not word.startswith("-"):
+            ours.append(_value(subject, word))
+        elif name in options or (name in known and len(known[name]) == 1 and known[name][0] in options):
+            own = name if name in options else known[name][0]
+            if options[own].is_flag:
+                ours.append(own + equals + value)
+            else:
+                ours += [own, *(_value(kind_of(options[own]), each) for each in values)]
+        elif name in known and (not known[name] or known[name][0] in options):
+            ours += known[name]
+        elif subject is not None and _ARGUMENTS.get(name) == subject:
+            first += [_value(subject, each) for each in values]
         else:
-            yield word
+            ours.append(word)
+    return [*first, *ours]
+
+
+def kind_of(parameter: Any) -> str:
+    """What an option or argument takes: TOPIC, BROKER, SECONDS, ..."""
+    text: str = "BROKER" if parameter.name == "broker" else parameter.metavar or parameter.name.upper()
+    return re.split(r"[^A-Z_]", text.lstrip("["))[0]
+
+
+def _value(kind: str | None, text: str) -> str:
+    """`2m` is a number of seconds too, and `broker-2` is a broker's id."""
+    if kind == "SECONDS" and is_duration(text):
+        return str(parse_duration(text, kind) / 1000)
+    node = _NODE.fullmatch(text)
+    return node[2] if node is not None and node[1].upper() == kind else text
 
 
 def _next(words: Iterator[str]) -> Iterator[str]:

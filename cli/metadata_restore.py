@@ -6,13 +6,12 @@ from functools import partial
 from pathlib import Path
 
 import trio
-import typer
 
+from barnabas.cli import confirmation
 from barnabas.cli.failures import CommandError
 from barnabas.cli.fitting import say
 from barnabas.cli.metadata_backup import Backup, losses
 from barnabas.cli.metadata_files import FOLDER, MetadataFiles
-from barnabas.cli.topic_trim import at_terminal
 from barnabas.metadata.records import MetadataRecordError
 from barnabas.net.transport import TcpNetwork
 from barnabas.server.failure import NodeFailure
@@ -36,8 +35,7 @@ def restore_controller(file: Path, config: Path, *, ask: bool) -> None:
     directory = Path(log_directories(settings)[0])
     for line in _what_is_lost(backup, directory):
         say(line, err=True)
-    if ask and at_terminal() and not typer.confirm(f"Restore {directory}?", err=True):
-        raise CommandError("nothing was restored")
+    confirmation.ask(f"Restore {directory}?", yes=not ask, otherwise="nothing was restored")
     try:
         before = backup.restore(directory, settings.int("node.id"), is_broker="broker" in roles)
     except StorageError as error:

@@ -41,7 +41,7 @@ _Bootstrap = Annotated[
         "--bootstrap",
         metavar="HOST:PORT,...",
         help=f"One or more brokers of the cluster. Or {BOOTSTRAP_VARIABLE}.",
-        show_default=DEFAULT_BOOTSTRAP,
+        show_default=f"`barnabas dev` in this directory, or {DEFAULT_BOOTSTRAP}",
     ),
 ]
 _Profile = Annotated[

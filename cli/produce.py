@@ -14,7 +14,7 @@ import typer
 from barnabas.cli.access import Access
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.fitting import say
-from barnabas.cli.options import noun
+from barnabas.cli.options import noun, parse_places
 from barnabas.cli.progress import Progress, is_watched, progress_bar
 from barnabas.cli.record_lines import (
     BadLine,
@@ -73,7 +73,7 @@ class Target:
 
 @app.command()
 def produce(
-    topic: Annotated[str, typer.Argument(metavar="TOPIC", show_default=False)],
+    topic: Annotated[str, typer.Argument(metavar="TOPIC[:PARTITION]", show_default=False)],
     key_separator: Annotated[
         str | None, typer.Option(metavar="TEXT", help="Lines are KEY TEXT VALUE; \\t is a tab.")
     ] = None,
@@ -112,6 +112,10 @@ def produce(
     """Write records, one from each line of standard input. Exit code 0 means that all of them were acknowledged."""
     if as_json and (key_separator is not None or headers or null is not None):
         raise UsageError("--json lines have their own keys, headers and nulls; leave out the options for text")
+    [(topic, named)] = parse_places([topic], "TOPIC").items()
+    if len({*named, *([] if partition is None else [partition])}) > 1:
+        raise UsageError("name one partition, or none")
+    partition = named[0] if named else partition
     try:
         fixed = tuple(parse_header(text.encode()) for text in header or ())
     except BadLine as error:
@@ -169,6 +173,7 @@ async def write_lines(producer: Producer, target: Target, progress: Progress) ->
     failure at once. Lines before a bad line are written.
     """
     number = blank = read_bytes = 0
+    placement = _Placement(producer, target)
     async with aclosing(stdin_lines()) as chunks:
         async for lines in chunks:
             receipts: list[Receipt] = []
@@ -179,7 +184,7 @@ async def write_lines(producer: Producer, target: Target, progress: Progress) ->
                     blank += 1
                     continue
                 try:
-                    receipts.append(await _begin(producer, target, target.parse(line)))
+                    receipts.append(await _begin(producer, target, target.parse(line), placement))
                 except (BadLine, SerializationError) as error:
                     bad = CommandError(f"line {number}: {error}; the lines before it are written")
                     break
@@ -195,12 +200,40 @@ async def write_lines(producer: Producer, target: Target, progress: Progress) ->
     return number - blank
 
 
-async def _begin(producer: Producer, target: Target, record: LineRecord) -> Receipt:
+class _Placement:
+    """Chooses the partition for a line that names one. The line may come from a topic with more partitions."""
+
+    def __init__(self, producer: Producer, target: Target) -> None:
+        self._producer: Final = producer
+        self._target: Final = target
+        self._count: int | None = None
+        self._has_warned = False
+
+    async def choose(self, record: LineRecord, named: int) -> int | None:
+        """None lets the key choose. Either way, the records of one key or one keyless partition stay in order."""
+        topic = self._target.topic
+        if self._target.partition is not None:
+            return self._target.partition
+        if self._count is None:
+            self._count = len((await self._producer.cluster.topic(topic, create=True)).partitions)
+        if named < self._count:
+            return named
+        if not self._has_warned:
+            self._has_warned = True
+            say(
+                f"barnabas: warning: {topic} has no partition {named}, so such records go to the partitions that it "
+                "has. To keep every record's partition, create the topic with as many partitions as the source",
+                err=True,
+            )
+        return None if record.key is not None else named % self._count
+
+
+async def _begin(producer: Producer, target: Target, record: LineRecord, placement: _Placement) -> Receipt:
     return await producer.send_soon(
         target.topic,
         record.value,
         key=record.key,
         headers=[*target.headers, *record.headers],
-        partition=record.partition if target.partition is None else target.partition,
+        partition=target.partition if record.partition is None else await placement.choose(record, record.partition),
         timestamp=record.timestamp,
     )

@@ -9,6 +9,7 @@ from typing import Annotated, Any
 import typer
 
 from barnabas.cli.access import Access
+from barnabas.cli.confirmation import Yes, confirm
 from barnabas.cli.durations import duration_text
 from barnabas.cli.failures import UsageError
 from barnabas.cli.fitting import say
@@ -62,11 +63,18 @@ def add(
 @app.command()
 def remove(
     controller: Annotated[int, typer.Argument(metavar="CONTROLLER", min=0, show_default=False)],
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
     """Remove a controller from the voters, running or not. Refused if the other voters have no majority."""
+    confirm(
+        access,
+        f"Remove controller {controller} from the voters",
+        "The quorum may then survive fewer failures.",
+        yes=yes,
+    )
     directory = with_admin(access, lambda admin: remove_voter(admin, controller, access.timeout))
     done = Done(f"controller {controller} has no vote any more", {"voter": False, "directory_id": directory})
     show_outcomes({str(controller): done}, as_json=as_json)

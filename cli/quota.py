@@ -24,7 +24,7 @@ _OF_ADDRESSES: Final = "connection_creation_rate"
 _QUOTAS: Final = (*_BYTES, "request_percentage", "controller_mutation_rate", _OF_ADDRESSES)
 
 _User: TypeAlias = Annotated[str | None, typer.Option("--user", metavar="NAME", help="One user.")]
-_Client: TypeAlias = Annotated[str | None, typer.Option("--client", metavar="ID", help="One client id.")]
+_Client: TypeAlias = Annotated[str | None, typer.Option("--client-id", "--client", metavar="ID", help="One client id.")]
 _Ip: TypeAlias = Annotated[str | None, typer.Option("--ip", metavar="ADDRESS", help="One address.")]
 _Users: TypeAlias = Annotated[bool, typer.Option("--user-defaults", help="Each user without a quota of its own.")]
 _Clients: TypeAlias = Annotated[

@@ -25,9 +25,12 @@ def size(
         str | None, typer.Option(metavar="BYTES", help="Peak produce rate per second, such as 50MB. Or use --messages.")
     ] = None,
     messages: Annotated[
-        float | None, typer.Option(metavar="NUMBER", min=0.001, help="Peak number of messages per second.")
+        float | None,
+        typer.Option("--rate", "--messages", metavar="RECORDS", min=0.001, help="Peak number of messages per second."),
     ] = None,
-    message_size: Annotated[str, typer.Option(metavar="BYTES", help="Size of a message with its key.")] = "1kB",
+    message_size: Annotated[
+        str, typer.Option("--record-size", "--message-size", metavar="BYTES", help="Size of a message with its key.")
+    ] = "1kB",
     retention: Annotated[str, typer.Option(metavar="DURATION", help="How long to keep records: 12h, 7d.")] = "7d",
     replication_factor: Annotated[int, typer.Option(min=1, metavar="NUMBER", help="Copies of each partition.")] = 3,
     groups: Annotated[int, typer.Option(min=0, metavar="NUMBER", help="Number of groups that read everything.")] = 1,

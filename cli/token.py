@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from barnabas.cli.access import Access
+from barnabas.cli.confirmation import Yes, confirm
 from barnabas.cli.durations import parse_duration
 from barnabas.cli.failures import CommandError
 from barnabas.cli.fitting import say
@@ -83,12 +84,13 @@ def renew(token: _Id, as_json: AsJson = False, *, access: Access) -> None:
 
 
 @app.command()
-def end(token: _Id, as_json: AsJson = False, *, access: Access) -> None:
+def end(token: _Id, yes: Yes = False, as_json: AsJson = False, *, access: Access) -> None:
     """Expire a token now. Connections that use it stay open until its original expiry time."""
 
     async def run(admin: Admin) -> None:
         await admin.end_delegation_token(await _password(admin, token))
 
+    confirm(access, f"End token {token}", "Its clients can no longer log in.", yes=yes)
     with_admin(access, run)
     if as_json:
         show_json({"id": token})

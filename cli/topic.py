@@ -9,6 +9,7 @@ import typer
 
 from barnabas.cli import topic_trim
 from barnabas.cli.access import Access
+from barnabas.cli.confirmation import Yes, confirm, named
 from barnabas.cli.failures import UsageError
 from barnabas.cli.group_reset import parse_target
 from barnabas.cli.options import AsJson, noun, parse_assignment, parse_changes, parse_pairs, parse_places
@@ -23,7 +24,7 @@ from barnabas.protocol.errors import ErrorCode
 app = noun("Topics and their partitions.")
 
 Topics = Annotated[list[str], typer.Argument(metavar="TOPIC", show_default=False)]
-Configs = Annotated[list[str] | None, typer.Option("--config", metavar="NAME=VALUE", help="Set a setting.")]
+Configs = Annotated[list[str] | None, typer.Option("--set", "--config", metavar="NAME=VALUE", help="Set a setting.")]
 ASSIGNMENT = "1:2:3,2:3:1"
 
 
@@ -46,7 +47,7 @@ def create(
         bool, typer.Option("--if-not-exists", help="Succeed if the topic exists, and do not change it.")
     ] = False,
     validate_only: Annotated[
-        bool, typer.Option("--validate-only", help="Check the request, but change nothing.")
+        bool, typer.Option("--dry-run", "--validate-only", help="Check the request, but change nothing.")
     ] = False,
     as_json: AsJson = False,
     *,
@@ -93,11 +94,13 @@ def describe(
 def delete(
     topics: Topics,
     if_exists: Annotated[bool, typer.Option("--if-exists", help="Succeed if a topic does not exist.")] = False,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
     """Permanently delete topics and all their records."""
+    confirm(access, f"Delete {named('topic', topics)}", "All records are lost.", yes=yes)
     deleted = with_admin(access, lambda admin: admin.delete_topics(topics))
     outcomes: dict[str, Done | BrokerError] = {}
     for name, error in deleted.items():
@@ -121,8 +124,10 @@ def alter(
     ] = None,
     config: Configs = None,
     delete_config: Annotated[
-        list[str] | None, typer.Option(metavar="NAME", help="Reset a setting to its default.")
+        list[str] | None,
+        typer.Option("--delete", "--delete-config", metavar="NAME", help="Reset a setting to its default."),
     ] = None,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
@@ -130,6 +135,13 @@ def alter(
     """Add partitions to topics, or change their settings."""
     change = _change(partitions, assignment, config, delete_config)
 
+    if partitions is not None:
+        confirm(
+            access,
+            f"Grow {named('topic', topics)} to {partitions} partitions",
+            "Keys move to other partitions, and this cannot be undone.",
+            yes=yes,
+        )
     show_outcomes(with_admin(access, lambda admin: _alter(admin, topics, change)), as_json=as_json)
 
 
@@ -149,7 +161,7 @@ def trim(
     by_duration: Annotated[
         str | None, typer.Option(metavar="DURATION", help="All records older than this: 90s, 15m, 6h, 7d, PT1H30M.")
     ] = None,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask, even at a terminal.")] = False,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-import typer
-
-from barnabas.cli.failures import CommandError
+from barnabas.cli.confirmation import ask
 from barnabas.cli.group_reset import Target, offsets_of, places_of
 from barnabas.cli.output import error_json, show_failures, show_json, show_table
 from barnabas.client.admin import Admin
@@ -44,16 +41,10 @@ async def plan(admin: Admin, wanted: Mapping[str, Sequence[int]], target: Target
 def confirm(trims: Sequence[Trim]) -> None:
     """At a terminal, ask whether to delete these records. Raises CommandError if the answer is no."""
     offsets, partitions = sum(each.offsets for each in trims), sum(each.offsets > 0 for each in trims)
-    if not offsets or not at_terminal():
+    if not offsets:
         return
     question = f"Delete the records at {offsets} offsets of {partitions} partition{'s' * (partitions > 1)}, for good?"
-    if not typer.confirm(question, err=True):
-        raise CommandError("nothing was deleted")
-
-
-def at_terminal() -> bool:
-    """Whether a user is there to answer a question."""
-    return sys.stdin.isatty()
+    ask(question, otherwise="nothing was deleted")
 
 
 async def execute(admin: Admin, trims: Sequence[Trim]) -> list[Trim]:

@@ -9,6 +9,7 @@ from typing import Annotated
 import typer
 
 from barnabas.cli.access import Access
+from barnabas.cli.confirmation import Yes, confirm, named
 from barnabas.cli.durations import parse_duration
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.options import (
@@ -113,6 +114,7 @@ def abort(
     producer_id: Annotated[
         int | None, typer.Option(metavar="ID", min=0, help="The id of the transaction's producer.")
     ] = None,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
@@ -129,11 +131,18 @@ def abort(
                 "which transactions? Give transactional ids, or --topic with --start-offset or --producer-id"
             )
         ids = transactional_ids
+        confirm(access, f"Abort the {named('transaction', ids)}", "The producers must be restarted.", yes=yes)
         show_outcomes(with_admin(access, lambda admin: _fence(admin, ids)), as_json=as_json)
         return
     if transactional_ids or (start_offset is None) == (producer_id is None):
         raise UsageError("which transaction? Give one of --start-offset and --producer-id, and no ids")
     place = _one_place(topic)
+    confirm(
+        access,
+        f"Abort the transaction in {topic}",
+        "If its coordinator knows it, it may still be committed in other partitions.",
+        yes=yes,
+    )
     outcome = with_admin(
         access, lambda admin: _abort_hanging(admin, place, start_offset=start_offset, owner=producer_id)
     )

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from barnabas.cli.access import Access
+from barnabas.cli.confirmation import Yes, confirm
 from barnabas.cli.failures import UsageError
 from barnabas.cli.fitting import say
 from barnabas.cli.options import AsJson, noun
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
 
 app = noun("Users who log in with a password (SCRAM).")
 
-_Name = Annotated[str, typer.Argument(metavar="NAME", show_default=False)]
+_Name = Annotated[str, typer.Argument(metavar="USER", show_default=False)]
 
 
 @app.command("list")
@@ -69,7 +70,7 @@ def _password(name: str) -> str:
 
 
 @app.command()
-def remove(name: _Name, as_json: AsJson = False, *, access: Access) -> None:
+def remove(name: _Name, yes: Yes = False, as_json: AsJson = False, *, access: Access) -> None:
     """Remove all of a user's passwords. Open connections stay open."""
 
     async def run(admin: Admin) -> list[str]:
@@ -80,6 +81,7 @@ def remove(name: _Name, as_json: AsJson = False, *, access: Access) -> None:
             await admin.remove_password(name, mechanism=mechanism)
         return [*found]
 
+    confirm(access, f"Remove the passwords of user {name}", "Its clients can no longer log in.", yes=yes)
     removed = with_admin(access, run)
     _show(name, removed, f"user {name} has no password any more", as_json=as_json)
 

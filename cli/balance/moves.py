@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any
 
-import typer
-
+from barnabas.cli import confirmation
 from barnabas.cli.access import Access
 from barnabas.cli.balance.load import ClusterLoad, look
 from barnabas.cli.balance.view import name_of, plan_facts, show_plan, summary
@@ -20,9 +18,18 @@ from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
 from barnabas.metadata.balancing import Move, stranded
+from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
 
 Outcomes = Mapping[Place, BrokerError | None]
+
+
+@dataclass(frozen=True, slots=True)
+class FirstStep:
+    """A change that must come before the moves. The user agrees to both with one answer."""
+
+    text: str
+    run: Callable[[Admin], Awaitable[None]]
 
 
 async def look_at_idle(admin: Admin, seconds: float) -> ClusterLoad:
@@ -44,6 +51,7 @@ def offer(
     rate: int | None,
     wait: bool,
     as_json: bool,
+    first: FirstStep | None = None,
 ) -> None:
     """Show the plan, and carry it out if the user agrees. Exits with 1 if a partition is refused."""
     _warn(load)
@@ -51,8 +59,11 @@ def offer(
         show_plan(load, plan)
     if not plan and not as_json:
         say("nothing to move: no move would make the cluster more even")
-        return
-    is_agreed = bool(plan) and (yes if as_json else _ask(f"Move {summary(plan)}?", yes=yes))
+    steps = [*([first.text] if first else []), *([f"{'move' if first else 'Move'} {summary(plan)}"] if plan else [])]
+    is_agreed = bool(steps) and (yes if as_json else _ask(f"{', and '.join(steps)}?", yes=yes))
+    if is_agreed and first is not None:
+        with_admin(access, first.run)
+    is_agreed = is_agreed and bool(plan)
     wait = wait or rate is not None
     outcomes = with_admin(access, lambda admin: carry_out(admin, load, plan, rate=rate, wait=wait)) if is_agreed else {}
     if as_json:
@@ -104,17 +115,11 @@ def _ask(question: str, *, yes: bool) -> bool:
     """Whether the moves may begin. CommandError if the answer is no."""
     if yes:
         return True
-    if not at_terminal():
+    if not confirmation.at_terminal():
         say("nothing was moved; add --yes to move partitions without being asked", err=True)
         return False
-    if not typer.confirm(question, err=True):
-        raise CommandError("nothing was moved")
+    confirmation.ask(question, otherwise="nothing was moved")
     return True
-
-
-def at_terminal() -> bool:
-    """Whether a user is there to answer a question."""
-    return sys.stdin.isatty()
 
 
 async def carry_out(

@@ -7,13 +7,14 @@ from typing import Annotated
 import typer
 
 from barnabas.cli.access import Access
-from barnabas.cli.balance.command import LOOK_SECONDS, Throttle, Wait, Watch, Yes, plan_for
+from barnabas.cli.balance.command import LOOK_SECONDS, Throttle, Wait, Watch, plan_for
 from barnabas.cli.balance.load import ClusterLoad, look
-from barnabas.cli.balance.moves import listed, look_at_idle, offer, with_errors
+from barnabas.cli.balance.moves import FirstStep, listed, look_at_idle, offer, with_errors
 from barnabas.cli.balance.view import counted, move_facts, name_of
-from barnabas.cli.broker.cordon import uncordon
+from barnabas.cli.broker.cordon import is_cordoned, uncordon
 from barnabas.cli.broker.drain import Drained, check_up, drain, undo
-from barnabas.cli.failures import EXIT_FAILED
+from barnabas.cli.confirmation import Yes, confirm
+from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.fitting import say
 from barnabas.cli.options import AsJson, noun
 from barnabas.cli.output import show_failures, show_json
@@ -38,6 +39,7 @@ def drain_broker(
             help="Cancel the drain: the broker accepts replicas again, and keeps those that have not left yet.",
         ),
     ] = False,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
@@ -48,10 +50,13 @@ def drain_broker(
     command is interrupted, run it again to continue.
     """
     if undone:
+        if throttle is not None:
+            raise UsageError("--undo moves nothing, so it takes no --throttle")
         _undo(access, broker, as_json=as_json)
         return
     rate = None if throttle is None else parse_bytes(throttle, "--throttle")
     wait = wait or rate is not None
+    confirm(access, f"Drain broker {broker}", "All its replicas are copied to other brokers.", yes=yes)
     done = with_admin(access, lambda admin: drain(admin, broker, rate=rate, wait=wait))
     if as_json:
         facts = move_facts(done.moves)
@@ -122,16 +127,20 @@ def add_broker(
     """
     rate = None if throttle is None else parse_bytes(throttle, "--throttle")
 
-    async def prepare(admin: Admin) -> ClusterLoad:
+    async def prepare(admin: Admin) -> tuple[ClusterLoad, bool]:
         check_up(await look_at_idle(admin, 0), broker)
+        load = (await look(admin, watch)).with_broker(broker, takes=True, leaves=False)
+        return load, await is_cordoned(admin, broker)
+
+    async def lift_cordon(admin: Admin) -> None:
         if await uncordon(admin, broker):
             say(f"broker {broker} was cordoned, and takes new replicas again", err=True)
-        return (await look(admin, watch)).with_broker(broker, takes=True, leaves=False)
 
-    load = with_admin(access, prepare)
+    load, cordoned = with_admin(access, prepare)
+    first = FirstStep(f"Let broker {broker} take new replicas again", lift_cordon) if cordoned else None
     plan = [
         move
         for move in plan_for(load)
         if broker in (*move.before, *move.after) or set(move.before) == set(move.after)  # a reorder copies nothing
     ]
-    offer(access, load, plan, yes=yes, rate=rate, wait=wait, as_json=as_json)
+    offer(access, load, plan, yes=yes, rate=rate, wait=wait, as_json=as_json, first=first)

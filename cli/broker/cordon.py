@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from barnabas.client.admin import BROKER, Admin
+from barnabas.client.admin import BROKER, Admin, ConfigValue
 from barnabas.client.errors import BrokerError
 
 _SETTING: Final = "cordoned.log.dirs"
@@ -18,16 +18,24 @@ async def cordon(admin: Admin, broker: int) -> None:
     await _set(admin, broker, _EVERY_DIRECTORY)
 
 
+async def is_cordoned(admin: Admin, broker: int) -> bool:
+    """Whether any of the broker's directories is cordoned."""
+    return await _cordon_of(admin, broker) is not None
+
+
 async def uncordon(admin: Admin, broker: int) -> bool:
     """Let the broker get new replicas again. Returns False if it was not cordoned."""
+    setting = await _cordon_of(admin, broker)
+    if setting is not None:
+        await _set(admin, broker, None if setting.source == _OF_THIS_BROKER else "")
+    return setting is not None
+
+
+async def _cordon_of(admin: Admin, broker: int) -> ConfigValue | None:
     described = (await admin.describe_configs(BROKER, [str(broker)]))[str(broker)]
     if isinstance(described, BrokerError):
         raise described
-    setting = next((each for each in described if each.name == _SETTING), None)
-    if setting is None or not setting.value:
-        return False
-    await _set(admin, broker, None if setting.source == _OF_THIS_BROKER else "")
-    return True
+    return next((each for each in described if each.name == _SETTING and each.value), None)
 
 
 async def _set(admin: Admin, broker: int, value: str | None) -> None:

@@ -17,6 +17,7 @@ from barnabas.cli.dev.layout import DEFAULT_NAME, SECURITY_FOLDER, Layout, Layou
 from barnabas.cli.dev.orders import OrderRefused, order
 from barnabas.cli.dev.probe import probe_statuses
 from barnabas.cli.fitting import say
+from barnabas.cli.habits import Verb
 
 if TYPE_CHECKING:
     from barnabas.client import Admin as AsyncAdmin
@@ -90,7 +91,7 @@ def _command(action: str, what: str) -> None:
     ) -> None:
         _act(action, node, directory)
 
-    app.command(action, help=what)(command)
+    app.command(action, cls=Verb, help=what)(command)
 
 
 def _act(action: str, node: str, directory: Path) -> None:
@@ -101,7 +102,7 @@ def _act(action: str, node: str, directory: Path) -> None:
         raise typer.Exit(1) from None
 
 
-@app.command()
+@app.command(cls=Verb)
 def status(directory: Directory = DEFAULT_DIRECTORY) -> None:
     """Show the nodes of a cluster that runs on this machine. Exits with 1 if no cluster is running."""
     if not control.somebody_listens(directory):
@@ -115,7 +116,7 @@ def status(directory: Directory = DEFAULT_DIRECTORY) -> None:
         say(f"{node['role']}-{node['id']}  {node['listener']}  pid {node['pid'] or '-'}  {state}")
 
 
-@app.command()
+@app.command(cls=Verb)
 def stop(
     node: Annotated[str | None, typer.Argument(help="The node's id, or its name as in `broker-1`.")] = None,
     everything: Annotated[bool, typer.Option("--all", help="Stop the whole cluster, and `barnabas dev`.")] = False,
@@ -129,14 +130,14 @@ def stop(
         time.sleep(_LOOK_SECONDS)
 
 
-@app.command()
+@app.command(cls=Verb)
 def fail(
     api: Annotated[str, typer.Argument(help="The API in Kafka's protocol, as in `Produce`, or `all`.")],
     error: Annotated[str | None, typer.Option(help="The error in the answer, as in NOT_LEADER_OR_FOLLOWER.")] = None,
     times: Annotated[int, typer.Option(help="How many requests each broker refuses. 0: all, until `heal`.")] = 1,
     topic: Annotated[str | None, typer.Option(help="Only requests that name this topic.")] = None,
     client_id: Annotated[str | None, typer.Option(help="Only requests of this client.")] = None,
-    delay: Annotated[float, typer.Option(help="Seconds before anything happens.")] = 0.0,
+    delay: Annotated[float, typer.Option(metavar="SECONDS", help="Seconds before anything happens.")] = 0.0,
     close: Annotated[bool, typer.Option("--close", help="Close the connection instead of answering.")] = False,
     silent: Annotated[bool, typer.Option("--silent", help="Never answer.")] = False,
     directory: Directory = DEFAULT_DIRECTORY,
@@ -148,13 +149,13 @@ def fail(
     _order("fail", directory, **given)
 
 
-@app.command()
+@app.command(cls=Verb)
 def heal(directory: Directory = DEFAULT_DIRECTORY) -> None:
     """Stop making requests fail."""
     _order("heal", directory)
 
 
-@app.command()
+@app.command(cls=Verb)
 def fence(
     broker: Annotated[int, typer.Argument(help="The broker's id.")], directory: Directory = DEFAULT_DIRECTORY
 ) -> None:
@@ -162,7 +163,7 @@ def fence(
     _order("fence", directory, broker)
 
 
-@app.command()
+@app.command(cls=Verb)
 def move_leader(
     topic: Annotated[str, typer.Argument(help="The topic.")],
     partition: Annotated[int, typer.Argument(help="The partition.")] = 0,
@@ -175,7 +176,7 @@ def move_leader(
     _move(directory, "move-leader", lambda admin: leaders.move_leader(admin, topic, partition, to))
 
 
-@app.command()
+@app.command(cls=Verb)
 def move_coordinator(
     group: Annotated[str, typer.Argument(help="The group.")],
     to: Annotated[int | None, typer.Option(metavar="BROKER", help="The broker to make the coordinator.")] = None,

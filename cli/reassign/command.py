@@ -9,6 +9,7 @@ from typing import Annotated, Any
 import typer
 
 from barnabas.cli.access import Access
+from barnabas.cli.confirmation import Yes, confirm
 from barnabas.cli.durations import duration_text
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.fitting import say
@@ -211,6 +212,7 @@ def cancel(
         typer.Argument(metavar="PLAN", show_default=False, help="Only this plan's partitions. Default: all."),
     ] = None,
     preserve_throttles: KeepThrottles = False,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
@@ -225,6 +227,12 @@ def cancel(
             await throttles.remove(admin, {topic for topic, _ in (wanted or moving)})
         return stopped
 
+    confirm(
+        access,
+        "Cancel all moves" if wanted is None else f"Cancel the moves of {plan_file}",
+        "The data that was copied so far is dropped.",
+        yes=yes,
+    )
     stopped = with_admin(access, stop)
     if not stopped and not as_json:
         say("none of these partitions is moving" if wanted else "no partition is moving")

@@ -8,6 +8,7 @@ from typing import Annotated
 import typer
 
 from barnabas.cli.access import Access
+from barnabas.cli.confirmation import Yes, ask
 from barnabas.cli.failures import EXIT_FAILED, CommandError, UsageError
 from barnabas.cli.fitting import say
 from barnabas.cli.options import AsJson, noun
@@ -17,7 +18,6 @@ from barnabas.cli.schema.deletion import delete_versions
 from barnabas.cli.schema.files import SchemaType, explained, read_schema
 from barnabas.cli.schema.reasons import read_reasons
 from barnabas.cli.schema.session import Registry, with_registry
-from barnabas.cli.topic_trim import at_terminal
 from barnabas.client.errors import SchemaRegistryError
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import Compatibility, SchemaVersion
@@ -181,7 +181,7 @@ def delete(
         bool,
         typer.Option("--permanent", help="Delete permanently. Otherwise, consumers can still read the schemas by id."),
     ] = False,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask, even at a terminal.")] = False,
+    yes: Yes = False,
     as_json: AsJson = False,
     registry: Registry = None,
     *,
@@ -190,8 +190,7 @@ def delete(
     """Delete a subject, or one version of it. At a terminal, this asks first."""
     what = subject if version is None else f"version {version} of {subject}"
     how = ", for good" if permanent else ""
-    if not yes and at_terminal() and not typer.confirm(f"Delete {what}{how}?", err=True):
-        raise CommandError("nothing was deleted")
+    ask(f"Delete {what}{how}?", yes=yes, otherwise="nothing was deleted")
     gone = with_registry(
         registry, access, lambda client: delete_versions(client, subject, version, permanent=permanent)
     )

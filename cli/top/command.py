@@ -1,4 +1,4 @@
-"""The command: draws one frame, or keeps drawing until Ctrl-C."""
+"""The command: draws one frame, or keeps drawing until `q` or Ctrl-C."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from barnabas.cli.output import show_json
 from barnabas.cli.session import with_admin
 from barnabas.cli.snapshot import Snapshot, take
 from barnabas.cli.top.frame import Frame, make_frame
+from barnabas.cli.top.keys import wait_for_q
 from barnabas.client.admin import Admin
 from barnabas.client.errors import ClientError
 
@@ -33,7 +34,7 @@ def top(
     *,
     access: Access,
 ) -> None:
-    """Watch a cluster until Ctrl-C: brokers, throughput, out-of-sync partitions, and group lag.
+    """Watch a cluster until `q` or Ctrl-C: brokers, throughput, out-of-sync partitions, and group lag.
 
     With --once or --json, or if the output is not a terminal, prints one snapshot and exits.
     """
@@ -47,7 +48,7 @@ def top(
             show(draw(frame, None))
         return
     try:
-        with_admin(access, lambda admin: _watch(admin, max(interval, _LEAST_INTERVAL)))
+        with_admin(access, lambda admin: _watch_until_q(admin, max(interval, _LEAST_INTERVAL)))
     except* KeyboardInterrupt:
         pass
 
@@ -59,6 +60,13 @@ async def _one(admin: Admin, interval: float) -> Frame:
         earlier = await take(admin)
         await trio.sleep(interval)
     return make_frame(await take(admin), earlier)
+
+
+async def _watch_until_q(admin: Admin, interval: float) -> None:
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(_watch, admin, interval)
+        await wait_for_q()
+        nursery.cancel_scope.cancel()
 
 
 async def _watch(admin: Admin, interval: float) -> None:

@@ -108,6 +108,14 @@ def test_top_is_drawn_again_and_again_until_ctrl_c(barnabas_cluster: Cluster) ->
         assert terminal.end() == 0
 
 
+def test_q_leaves_top(barnabas_cluster: Cluster) -> None:
+    command = [sys.executable, "-m", "barnabas.cli", "top", "--interval", "600"]
+    with on_terminal([*command, "--bootstrap", barnabas_cluster.bootstrap]) as terminal:
+        terminal.wait_for(lambda: "cluster " in terminal.text, "a picture")
+        terminal.type("xq")
+        assert terminal.end() == 0
+
+
 def test_long_reads_show_how_far_they_are(barnabas: CommandLine, tmp_path: Path) -> None:
     barnabas("topic", "create", "long", "--partitions", "2")
     (tmp_path / "lines").write_bytes(b"x\n" * 20_000)

@@ -358,6 +358,7 @@ class FakeProducer(FakeClient):
 
     sent: list[Sent] = field(default_factory=list)
     waited: int = 0
+    cluster: FakeTopics = field(default_factory=lambda: FakeTopics())
 
     async def send_soon(self, topic: str, value: bytes | None, **fields: Any) -> FakeReceipt:
         self.sent.append(Sent(value, topic=topic, **fields))
@@ -392,7 +393,7 @@ class FakeTopics:
     async def refresh(self, names: Iterable[str]) -> ClusterView:
         return ClusterView(topics={name: await self.topic(name) for name in names if name not in self.unknown})
 
-    async def topic(self, name: str) -> TopicView:
+    async def topic(self, name: str, *, create: bool = False) -> TopicView:
         partitions = {number: partition(1) for number in (2, 0, 1)}
         return TopicView(name, bytes(16), ErrorCode.NONE, False, partitions)
 

@@ -38,6 +38,10 @@ class Terminal:
         rows = [line.split() for line in self.text.splitlines() if line.startswith(name)]
         return rows[-1] if rows else []
 
+    def type(self, keys: str) -> None:
+        """Press these keys."""
+        os.write(self._master, keys.encode())
+
     def resize(self, columns: int) -> None:
         """What happens when somebody drags the window's edge."""
         _resize(self._master, columns)

@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.balance import moves
 from barnabas.cli.broker import drain
 from barnabas.cli.reassign.plan import read_plan
 from barnabas.client.admin import (
@@ -108,7 +107,7 @@ def test_the_plan_is_shown_before_anything_moves(run: Run, cluster: Movable, tmp
 
 
 def test_the_question(run: Run, cluster: Movable, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(moves, "at_terminal", lambda: True)
+    monkeypatch.setattr("barnabas.cli.confirmation.at_terminal", lambda: True)
     cluster.add("t", *[partition(1, 2)] * 8)
     refused = run("balance", "--watch", "0", stdin=b"n\n")
     assert (refused.code, refused.err.endswith("barnabas: nothing was moved\n"), cluster.calls) == (1, True, [])
@@ -116,6 +115,21 @@ def test_the_question(run: Run, cluster: Movable, monkeypatch: pytest.MonkeyPatc
     agreed = run("balance", "--watch", "0", stdin=b"y\n")
     assert agreed.code == 0
     assert "partitions move" in agreed.out
+
+
+@pytest.mark.parametrize("partitions", [0, 8])
+def test_add_lifts_a_cordon_only_after_a_yes(
+    run: Run, cluster: Movable, monkeypatch: pytest.MonkeyPatch, partitions: int
+) -> None:
+    cluster.add("t", *[partition(1, 2)] * partitions)
+    assert run("broker", "drain", "4").code == 0
+    cluster.calls.clear()
+    add = ("broker", "add", "4", "--watch", "0")
+    assert (run(*add).code, run(*add, "--json").code, cluster.calls) == (0, 0, [])
+    monkeypatch.setattr("barnabas.cli.confirmation.at_terminal", lambda: True)
+    assert (run(*add, stdin=b"n\n").code, cluster.calls) == (1, [])
+    assert "takes new replicas again" in run(*add, stdin=b"y\n").err
+    assert cluster.calls[0][:3] == ("configs", BROKER, {"4": {"cordoned.log.dirs": None}})
 
 
 def test_a_second_balance_has_nothing_to_do(run: Run, cluster: Movable) -> None:

@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from barnabas.cli.access import Access, read_client_properties
-from barnabas.cli.schema import command
 from barnabas.cli.schema.reasons import Reason, read_reasons
 from barnabas.cli.schema.session import registry_settings
 from command_harness import Run
@@ -55,7 +54,7 @@ def test_a_deletion_is_asked_about(run: Run, monkeypatch: pytest.MonkeyPatch, tm
     schema = tmp_path / "a.avsc"
     schema.write_text('"int"')
     assert run("schema", "register", "a", str(schema)).code == 0
-    monkeypatch.setattr(command, "at_terminal", lambda: True)
+    monkeypatch.setattr("barnabas.cli.confirmation.at_terminal", lambda: True)
     refused = run("schema", "delete", "a", "--permanent", stdin=b"n\n")
     assert "Delete a, for good?" in refused.err
     assert refused.err.endswith("barnabas: nothing was deleted\n")

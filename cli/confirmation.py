@@ -1,0 +1,36 @@
+"""Asks before a command harms a cluster. Without a terminal nobody can answer, so scripts are never asked."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable
+from typing import Annotated
+
+import typer
+
+from barnabas.cli.access import Access
+from barnabas.cli.failures import CommandError
+
+Yes = Annotated[bool, typer.Option("--yes", "-y", help="Do not ask, even at a terminal.")]
+
+
+def at_terminal() -> bool:
+    """Whether a user is there to answer a question."""
+    return sys.stdin is not None and sys.stdin.isatty()
+
+
+def ask(question: str, *, yes: bool = False, otherwise: str = "nothing was changed") -> None:
+    """At a terminal, raise CommandError with the text `otherwise` unless the user agrees."""
+    if not yes and at_terminal() and not typer.confirm(question, err=True):
+        raise CommandError(otherwise)
+
+
+def confirm(access: Access, action: str, harm: str, *, yes: bool) -> None:
+    """Like `ask`, with a question that names the cluster and says what can go wrong."""
+    ask(f"{action} in the cluster at {access.bootstrap}? {harm}", yes=yes)
+
+
+def named(kind: str, names: Iterable[str]) -> str:
+    """`topic a`, or `topics a, b`."""
+    every = list(names)
+    return f"{kind}{'s' * (len(every) > 1)} {', '.join(every)}"
