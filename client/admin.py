@@ -34,13 +34,15 @@ from barnabas.client.admin_types import (
     TransactionDescription,
     TransactionListing,
 )
-from barnabas.client.cluster import Cluster
+from barnabas.client.arguments.checked import checked_arguments
+from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.config_kinds import BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place, list_offsets
 from barnabas.client.one_by_one import for_each
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.settings import settings_of
+from barnabas.client.wrong_loop import TrioClient
 from barnabas.protocol.acls import Acl, AclFilter
 
 if TYPE_CHECKING:
@@ -78,7 +80,8 @@ __all__ = [
 ]
 
 
-class Admin:
+@checked_arguments
+class Admin(TrioClient):
     """Administers a cluster: `async with Admin(bootstrap) as admin`.
 
     A call that takes several entities returns a result or an error for each. It raises ClientError if the whole call
@@ -88,18 +91,18 @@ class Admin:
     @settings_of("Admin")
     def __init__(
         self,
-        bootstrap: str | Cluster,
+        bootstrap: Bootstrap | Cluster,
         *,
         client_id: str = "barnabas-admin",
         timeout: float = 30.0,
         **security: Unpack[SecuritySettings],
     ) -> None:
-        """`bootstrap`: host:port, several separated by commas; or an open Cluster, which stays open.
+        """`bootstrap`: host:port, or several in a list or with commas; or an open Cluster, which stays open.
 
         `timeout`: the limit for each call, in seconds. `security`: TLS and SASL, see SecuritySettings.
         """
-        self._owned: Final = isinstance(bootstrap, str)
-        if isinstance(bootstrap, str):
+        self._owned: Final = not isinstance(bootstrap, Cluster)
+        if not isinstance(bootstrap, Cluster):
             bootstrap = Cluster(bootstrap, client_id=client_id, request_timeout=timeout, **security)
         else:
             check_not_beside_cluster(security)

@@ -55,6 +55,8 @@ class BatchInHand(Generic[K, V]):
         self._left = 0
         """An upper bound on the records left in the current batch. Only counted for lists."""
         self._put_aside: tuple[Position, Cursor, Iterator[ConsumerRecord[K, V]], int] | None = None
+        self._held: dict[Position, tuple[Position, Cursor, Iterator[ConsumerRecord[K, V]], int]] = {}
+        """The rest of each batch whose partition the user paused halfway through it."""
         self._leaving: frozenset[Place] = frozenset()
         self._at_rest = trio.Event()
         self._arrived = trio.Event()
@@ -177,10 +179,11 @@ class BatchInHand(Generic[K, V]):
             raise self._failure.again()
         if not self.by_hand and not self.subscribed:
             raise ConfigurationError("nothing to read: subscribe to topics or assign partitions first")
-        if self._go_on_with_put_aside():
-            return True
-        if self._put_aside is not None:
-            return False
+        while self._put_aside is not None or (self._held and self._take_up_held()):
+            if self._go_on_with_put_aside():
+                return True
+            if self._put_aside is not None:
+                return False
         buffered = self._fetching.buffered
         found = self._fetching.next_batch()
         if self._fetching.buffered < buffered:
@@ -206,6 +209,29 @@ class BatchInHand(Generic[K, V]):
         self._begun_at = cursor.offset
         return True
 
+    def hold_paused(self) -> None:
+        """Keep the rest of a paused partition's batch until the partition is resumed."""
+        if self._put_aside is not None and self._put_aside[0].paused:
+            self._held.setdefault(self._put_aside[0], self._put_aside)
+            self._put_aside = None
+        if self._position is not None and self._position.paused and not self._handed:
+            self._held.setdefault(self._position, (self._position, self._cursor, self.batch, self._left))
+            self.batch = iter(())
+
+    def _take_up_held(self) -> bool:
+        """Make a resumed partition's batch the next one. Returns whether there is one."""
+        self._held = {position: rest for position, rest in self._held.items() if self._fetching.reads(position)}
+        resumed = next((position for position in self._held if not position.paused), None)
+        if resumed is not None:
+            self._put_aside = self._held.pop(resumed)
+            self._arrived.set()  # its next record may need a lookup
+        return resumed is not None
+
+    @property
+    def current(self) -> Position | None:
+        """The partition of the current batch."""
+        return self._position
+
     def drop(self, topic: str, partition: int) -> None:
         """Drop the current records of this partition, because the user wants to continue from another offset."""
         if self._position is not None and self._position.place == (topic, partition):
@@ -220,6 +246,7 @@ class BatchInHand(Generic[K, V]):
     def close(self) -> None:
         """Return no more records."""
         self.is_open = False
+        self.batch = iter(())
         self._arrived.set()
         self._at_rest.set()
 

@@ -7,28 +7,37 @@ Each client runs the trio client in a thread of its own. Names, arguments, resul
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+import atexit
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
-from types import TracebackType
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, Unpack
+from functools import partial, wraps
+from inspect import isawaitable, iscoroutinefunction
+from typing import TYPE_CHECKING, Any, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, Unpack
+
+import trio
 
 from barnabas.client.admin import Admin as AsyncAdmin
+from barnabas.client.arguments import nouns
+from barnabas.client.arguments.records import Headers, as_bytes, destination, header_list
+from barnabas.client.arguments.rules import wrong
 from barnabas.client.batch import record_size
 from barnabas.client.client_thread import BlockingClient, ClientThread
-from barnabas.client.consumer import MAX_RECORDS, Start
+from barnabas.client.consumer import MAX_RECORDS
 from barnabas.client.consumer import Consumer as AsyncConsumer
+from barnabas.client.errors import ClientError
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.groups.member import Generation
-from barnabas.client.offsets import OffsetSpec, Place
+from barnabas.client.offsets import Place
 from barnabas.client.outbox import Outbox, Parcel
 from barnabas.client.positions import ConsumerRecord
 from barnabas.client.producer import Producer as AsyncProducer
 from barnabas.client.receipts import Receipt as AsyncReceipt
 from barnabas.client.receipts import RecordMetadata
 from barnabas.client.serializer import LookUpFirst, Serializers, serializers
-from barnabas.protocol.types import Buffer
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from barnabas.client.blocking_settings import (
         ConsumerSettings,
         ProducerSettings,
@@ -37,10 +46,32 @@ if TYPE_CHECKING:
         WriteK,
         WriteV,
     )
+    from barnabas.client.cluster import Bootstrap
 else:
     ReadK, ReadV, WriteK, WriteV = (TypeVar(name) for name in ("ReadK", "ReadV", "WriteK", "WriteV"))
 
+P = ParamSpec("P")
 T = TypeVar("T")
+
+
+def _waits(method: Callable[Concatenate[Any, P], Awaitable[T]]) -> Callable[Concatenate[BlockingClient[Any], P], T]:
+    """The blocking form of a trio client's async method."""
+
+    @wraps(method)
+    def call(self: BlockingClient[Any], /, *arguments: P.args, **named: P.kwargs) -> T:
+        return self._thread.call(lambda client: method(client, *arguments, **named))
+
+    return call
+
+
+def _looks(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[BlockingClient[Any], P], T]:
+    """The blocking form of a trio client's plain method."""
+
+    @wraps(method)
+    def call(self: BlockingClient[Any], /, *arguments: P.args, **named: P.kwargs) -> T:
+        return self._thread.look(lambda client: method(client, *arguments, **named))
+
+    return call
 
 
 class Receipt:
@@ -52,6 +83,16 @@ class Receipt:
         self._thread: Final = thread
         self._outbox: Final = outbox
         self._parcel: Final = parcel
+
+    @property
+    def ended(self) -> bool:
+        """Whether the record has been acknowledged or has failed."""
+        receipt = self._parcel.receipt
+        return self._parcel.error is not None or (receipt is not None and receipt.ended)
+
+    def result(self) -> RecordMetadata:
+        """The same as `wait`."""
+        return self.wait()
 
     def wait(self) -> RecordMetadata:
         """Wait until the record is acknowledged. Raises ClientError if it fails."""
@@ -68,24 +109,43 @@ class Receipt:
 
 
 class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV]):
-    """Takes the arguments of `barnabas.client.Producer`."""
+    """Takes the arguments of `barnabas.client.Producer`.
 
-    def __init__(self, bootstrap: str, **settings: Unpack[ProducerSettings[WriteK, WriteV]]) -> None:
+    A forked child gets connections of its own when it first uses the producer, unless that has a `transactional_id`.
+    """
+
+    def __init__(self, bootstrap: Bootstrap, **settings: Unpack[ProducerSettings[WriteK, WriteV]]) -> None:
         others: dict[str, Any] = dict(settings)
-        self._serializers: Final = serializers(others.pop("key_serializer", None), others.pop("value_serializer", None))
-        self._outbox: Final = Outbox(lambda do: self._thread.soon(do))
-        self._known: Final[set[tuple[str, int | None]]] = set()
+        codecs = [(name, others.pop(name, None)) for name in ("key_serializer", "value_serializer")]
+        of_key, of_value = (None if codec is None else nouns.codec(codec, name) for name, codec in codecs)
+        self._serializers: Final = serializers(of_key, of_value)
+        self._outbox: Outbox
+        self._known: set[tuple[str, int | None]] = set()
         """Partitions that have accepted records in this transaction. Later records for them need no waiting."""
-        super().__init__(lambda: AsyncProducer(bootstrap, **others), self._outbox.carry)
+        is_transactional = others.get("transactional_id") is not None
+        super().__init__(
+            partial(AsyncProducer, nouns.bootstrap(bootstrap, "bootstrap"), **others),
+            why_not_in_child="two processes cannot share a transactional_id" if is_transactional else None,
+        )
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None) -> None:
-        try:
-            if error is None:
-                self._call(_nothing)
-        except BaseException as late:
-            self._thread.close(late)
-            raise
-        self._thread.close(error)
+    def _new_thread(self) -> ClientThread[AsyncProducer[Any, Any]]:
+        outbox = Outbox(lambda do: thread.soon(do))
+        thread = ClientThread(self._make, outbox.carry)
+        self._outbox, self._known = outbox, set()
+        return thread
+
+    def open(self) -> Self:
+        """Open the producer without a `with` block. If you do not `close` it, it closes when the program exits."""
+        super().open()
+        atexit.register(self.close)
+        return self
+
+    def _before_closing(self) -> None:
+        self._call(_nothing)
+
+    def _close(self, error: BaseException | None) -> None:
+        atexit.unregister(self.close)
+        super()._close(error)
 
     def _call(self, ask: Callable[[AsyncProducer[Any, Any]], Awaitable[T]]) -> T:
         """Make this call of the client, after everything that was sent before it."""
@@ -103,9 +163,9 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         value: WriteV,
         *,
         key: WriteK | None = None,
-        headers: Sequence[tuple[str, Buffer | None]] = (),
+        headers: Headers = (),
         partition: int | None = None,
-        timestamp: int | None = None,
+        timestamp: int | datetime | None = None,
     ) -> RecordMetadata:
         """Send one record and wait until it is acknowledged."""
         return self.send_soon(topic, value, key=key, headers=headers, partition=partition, timestamp=timestamp).wait()
@@ -116,20 +176,28 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         value: WriteV,
         *,
         key: WriteK | None = None,
-        headers: Sequence[tuple[str, Buffer | None]] = (),
+        headers: Headers = (),
         partition: int | None = None,
-        timestamp: int | None = None,
+        timestamp: int | datetime | None = None,
     ) -> Receipt:
         """Send one record, and return a receipt at once instead of waiting for the acknowledgement.
 
         If the record is refused, this call, the receipt or the next call raises the error.
         """
+        thread = self._thread
+        if topic.__class__ is not str or (partition is not None and partition.__class__ is not int):
+            topic, partition = destination(topic, partition)
         key_bytes: Any = key
         value_bytes: Any = value
         if self._serializers is not None:
             key_bytes, value_bytes = self._serialize(self._serializers, topic, key, value)
-        size = record_size(key_bytes, value_bytes, headers)
-        parcel = Parcel(topic, value_bytes, key_bytes, headers, partition, timestamp, size)
+        if key_bytes is not None and key_bytes.__class__ is not bytes:
+            key_bytes = as_bytes(key_bytes, "key", self._serializers)
+        if value_bytes is not None and value_bytes.__class__ is not bytes:
+            value_bytes = as_bytes(value_bytes, "value", self._serializers)
+        pairs = () if headers == () else header_list(headers)
+        size = record_size(key_bytes, value_bytes, pairs)
+        parcel = Parcel(topic, value_bytes, key_bytes, pairs, partition, timestamp, size)
         if (topic, partition) in self._known:
             self._outbox.put(parcel)
         else:
@@ -137,7 +205,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
             if parcel.error is not None:
                 raise parcel.error
             self._known.add((topic, partition))
-        return Receipt(self._thread, self._outbox, parcel)
+        return Receipt(thread, self._outbox, parcel)
 
     def _serialize(self, by: Serializers, topic: str, key: WriteK | None, value: WriteV) -> tuple[Any, Any]:
         """Serialize in this thread. Any lookup runs in the client's thread."""
@@ -190,8 +258,14 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         self, consumer: Consumer[Any, Any], offsets: Mapping[Place, int | OffsetAndMetadata] | None = None
     ) -> None:
         """Commit the consumer's offsets in the open transaction, by default those of all records that it has read."""
+        if not isinstance(consumer, Consumer):
+            raise wrong(consumer, "consumer", "a blocking Consumer")
         chosen: Mapping[Place, int | OffsetAndMetadata]
-        chosen = consumer.with_epochs(consumer.consumed_in_transaction()) if offsets is None else offsets
+        try:
+            chosen = consumer.with_epochs(consumer.consumed_in_transaction()) if offsets is None else offsets
+        except ClientError as error:
+            self._thread.look(partial(AsyncProducer._spoil_transaction, error=error))
+            raise
         self.send_offsets_of(*consumer.group_metadata, chosen)
         consumer.settle()
 
@@ -205,176 +279,149 @@ async def _nothing(_: object) -> None:
 
 
 class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
-    """Takes the arguments of `barnabas.client.Consumer`. Callbacks are async functions here too.
+    """Takes the arguments of `barnabas.client.Consumer`. Only one thread at a time may iterate.
 
-    Iterate to get records. `commit()` commits all records that you got, including the last one.
+    A rebalance callback that is a plain function runs in a thread of its own, and may call the consumer.
     """
 
-    def __init__(self, bootstrap: str, **settings: Unpack[ConsumerSettings[ReadK, ReadV]]) -> None:
+    def __init__(self, bootstrap: Bootstrap, **settings: Unpack[ConsumerSettings[ReadK, ReadV]]) -> None:
         others: dict[str, Any] = dict(settings)
-        super().__init__(lambda: AsyncConsumer(bootstrap, **others))
-        self._in_hand: list[ConsumerRecord[ReadK, ReadV]] = []
-        """Records that have come from the thread and were not returned yet. The next one is the last."""
-        self._given_out: dict[Place, int] = {}
-        """The next offsets to read after the records in hand."""
+        for name in ("on_assigned", "on_revoked", "on_lost"):
+            if callable(callback := others.get(name)) and not iscoroutinefunction(callback):
+                others[name] = partial(_in_own_thread, callback)
+        super().__init__(
+            partial(AsyncConsumer, nouns.bootstrap(bootstrap, "bootstrap"), **others),
+            why_not_in_child="two processes cannot share a consumer's partitions",
+        )
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None) -> None:
-        if error is None and self._in_hand:
-            self._thread.look(self._give_back)  # otherwise they would be committed without being read
-        self._thread.close(error)
-
-    def _give_back(self, consumer: AsyncConsumer[Any, Any]) -> None:
-        for place in {_place(record) for record in self._in_hand} & consumer.assignment:
-            consumer.seek(*place, self._given_out[place])
-
-    # Assignment and positions
-
-    def assign(self, starts: Mapping[Place, Start], *, stop_at_end: bool = False) -> None:
-        """Read these partitions, each from its start, and no others."""
-        self._drop()
-        self._thread.call(lambda consumer: consumer.assign(starts, stop_at_end=stop_at_end))
-
-    def assign_committed(self, places: Iterable[Place]) -> None:
-        """Read these partitions from the group's committed offsets, without being a member."""
-        self._drop()
-        self._thread.call(lambda consumer: consumer.assign_committed(places))
+    assign = _waits(AsyncConsumer.assign)
+    assign_committed = _waits(AsyncConsumer.assign_committed)
+    position = _looks(AsyncConsumer.position)
+    seek = _looks(AsyncConsumer.seek)
+    pause = _looks(AsyncConsumer.pause)
+    resume = _looks(AsyncConsumer.resume)
+    offsets = _waits(AsyncConsumer.offsets)
+    lag = _waits(AsyncConsumer.lag)
+    commit = _waits(AsyncConsumer.commit)
+    committed = _waits(AsyncConsumer.committed)
+    rewind = _waits(AsyncConsumer.rewind)
+    consumed = _looks(AsyncConsumer.consumed)
+    consumed_in_transaction = _looks(AsyncConsumer.consumed_in_transaction)
+    with_epochs = _looks(AsyncConsumer.with_epochs)
+    settle = _looks(AsyncConsumer.settle)
 
     @property
     def assignment(self) -> set[Place]:
         """The partitions that are read."""
         return self._thread.look(lambda consumer: consumer.assignment)
 
-    def position(self, topic: str, partition: int) -> int:
-        """The offset of the next record from this partition."""
-        known = self._given_out.get((topic, partition))
-        return self._thread.look(lambda consumer: consumer.position(topic, partition)) if known is None else known
-
-    def seek(self, topic: str, partition: int, offset: int) -> None:
-        """Continue reading at this offset."""
-        self._drop((topic, partition))
-        self._thread.look(lambda consumer: consumer.seek(topic, partition, offset))
-
-    def pause(self, *places: Place) -> None:
-        """Stop returning records of these partitions until `resume`."""
-        for place in places:
-            if (offset := self._given_out.get(place)) is not None:
-                self.seek(*place, offset)
-        self._thread.look(lambda consumer: consumer.pause(*places))
-
-    def resume(self, *places: Place) -> None:
-        """Return records of these partitions again."""
-        self._thread.look(lambda consumer: consumer.resume(*places))
-
-    def _drop(self, place: Place | None = None) -> None:
-        """Drop the records in hand, of this partition or of all."""
-        self._in_hand = [] if place is None else [each for each in self._in_hand if _place(each) != place]
-        if place is None:
-            self._given_out = {}
-        else:
-            self._given_out.pop(place, None)
-
-    # The iteration
-
-    def __iter__(self) -> Iterator[ConsumerRecord[ReadK, ReadV]]:
-        """Iterate over single records."""
-        while self._in_hand or self._fill():
-            record = self._in_hand.pop()
-            self._given_out[_place(record)] = record.offset + 1
-            yield record
-
-    def _fill(self) -> bool:
-        """Get the next records. Returns False if there are no more."""
-        records = self._thread.call(lambda consumer: consumer.next_batch(MAX_RECORDS))
-        self._in_hand, self._given_out = (records or [])[::-1], {}
-        for record in self._in_hand:
-            self._given_out[_place(record)] = record.offset
-        return records is not None
-
-    def batches(
-        self, max_records: int | None = None, max_wait: float | None = None
-    ) -> Iterator[list[ConsumerRecord[ReadK, ReadV]]]:
-        """Iterate over lists of records, as `barnabas.client.Consumer.batches` does."""
-        while (records := self.next_batch(max_records, max_wait)) is not None:
-            yield records
-
-    def next_batch(
-        self, max_records: int | None = None, max_wait: float | None = None
-    ) -> list[ConsumerRecord[ReadK, ReadV]] | None:
-        """The next list of `batches`, or None at the end of the iteration."""
-        return self._rest() or self._thread.call(lambda consumer: consumer.next_batch(max_records, max_wait))
-
-    def read(self, max_records: int = MAX_RECORDS, max_wait: float = 1.0) -> list[ConsumerRecord[ReadK, ReadV]]:
-        """Up to `max_records` records as soon as there are any. Empty if none arrives within `max_wait` seconds."""
-        return self._rest(max_records) or self._thread.call(lambda consumer: consumer.read(max_records, max_wait))
-
-    def _rest(self, most: int | None = None) -> list[ConsumerRecord[ReadK, ReadV]]:
-        """At most this many of the records that iterating had already fetched."""
-        count = len(self._in_hand) if most is None else min(most, len(self._in_hand))
-        rest = [self._in_hand.pop() for _ in range(count)]
-        for record in rest:
-            self._given_out[_place(record)] = record.offset + 1
-        if not rest:
-            self._given_out = {}
-        return rest
-
-    # The group
-
-    def consumed(self) -> dict[Place, int]:
-        """The offset of the next record to read in each partition."""
-        read = self._thread.look(lambda consumer: consumer.consumed(with_record_in_hand=True))
-        return read | self._given_out
-
-    def consumed_in_transaction(self) -> dict[Place, int]:
-        """See `barnabas.client.Consumer`."""
-        return self._thread.look(lambda consumer: consumer.consumed_in_transaction()) | self._given_out
-
-    def with_epochs(self, offsets: Mapping[Place, int]) -> dict[Place, OffsetAndMetadata]:
-        """See `barnabas.client.Consumer`."""
-        return self._thread.look(lambda consumer: consumer.with_epochs(offsets))
-
-    def settle(self) -> None:
-        """Note that a transaction has committed all records that were read."""
-        self._thread.look(lambda consumer: consumer.settle())
-
-    def rewind(self) -> None:
-        """Go back to the committed offsets in all partitions, for example after an aborted transaction."""
-        self._drop()
-        self._thread.call(lambda consumer: consumer.rewind())
-
     @property
     def group_metadata(self) -> tuple[str, Generation]:
         """The group and this consumer's identity in it, which a transaction needs to commit offsets."""
         return self._thread.look(lambda consumer: consumer.group_metadata)
 
-    def commit(self, offsets: Mapping[Place, int | OffsetAndMetadata] | None = None) -> None:
-        """Commit these offsets, by default those of all records that you got."""
-        chosen: Mapping[Place, int | OffsetAndMetadata]
-        chosen = self.with_epochs(self.consumed()) if offsets is None else offsets
-        self._thread.call(lambda consumer: consumer.commit(chosen))
+    def __iter__(self) -> Self:
+        return self
 
-    def committed(self, places: Iterable[Place]) -> dict[Place, OffsetAndMetadata]:
-        """The group's committed offsets of these partitions. Partitions without one are left out."""
-        return self._thread.call(lambda consumer: consumer.committed(places))
+    def __next__(self) -> ConsumerRecord[ReadK, ReadV]:
+        """The next record. It comes straight from the trio consumer, which therefore knows the one in hand."""
+        thread = self._thread
+        reading = thread.client._reading
+        while True:
+            try:
+                with thread.turn:
+                    record = next(reading.batch, None)
+            except (KeyboardInterrupt, SystemExit):
+                thread.look(AsyncConsumer._read_again)  # the interruption may have ended the batch's generator
+                raise
+            if record is not None:
+                return record
+            try:
+                thread.call(lambda _: reading.next_batch())
+            except StopAsyncIteration:
+                raise StopIteration from None
 
-    def offsets(self, points: Mapping[Place, OffsetSpec]) -> dict[Place, int]:
-        """Find the offset of "earliest", "latest", "max_timestamp" or a time in ms in each partition."""
-        return self._thread.call(lambda consumer: consumer.offsets(points))
+    def batches(
+        self, max_records: int | None = None, max_wait: float | None = None
+    ) -> Iterator[list[ConsumerRecord[ReadK, ReadV]]]:
+        """Iterate over lists of records, as `barnabas.client.Consumer.batches` does."""
+        return iter(partial(self.next_batch, max_records, max_wait), None)
 
-    def lag(self) -> dict[Place, int]:
-        """The number of offsets between this consumer's position and the end of each assigned partition."""
-        return self._thread.call(lambda consumer: consumer.lag())
+    def next_batch(
+        self, max_records: int | None = None, max_wait: float | None = None
+    ) -> list[ConsumerRecord[ReadK, ReadV]] | None:
+        """The next list of `batches`, or None at the end of the iteration."""
+        return self._thread.call(lambda consumer: consumer.next_batch(max_records, max_wait))
+
+    def read(self, max_records: int = MAX_RECORDS, max_wait: float = 1.0) -> list[ConsumerRecord[ReadK, ReadV]]:
+        """Up to `max_records` records as soon as there are any. Empty if none arrives within `max_wait` seconds."""
+        return self._thread.call(lambda consumer: consumer.read(max_records, max_wait))
 
 
-def _place(record: ConsumerRecord[Any, Any]) -> Place:
-    return record.topic, record.partition
+async def _in_own_thread(callback: Callable[[frozenset[Place]], object], places: frozenset[Place]) -> None:
+    """Call a callback that may block, while heartbeats go on."""
+    (result,) = await trio.to_thread.run_sync(lambda: [callback(places)])  # trio refuses a coroutine as the result
+    if isawaitable(result):
+        await result
 
 
 class Admin(BlockingClient[AsyncAdmin]):
-    """`admin.call(lambda admin: admin.create_topics([...]))`: any call of `barnabas.client.Admin`."""
+    """Takes the arguments of `barnabas.client.Admin`. A forked child gets connections of its own."""
 
-    def __init__(self, bootstrap: str, **settings: Any) -> None:
-        super().__init__(lambda: AsyncAdmin(bootstrap, **settings))
+    def __init__(self, bootstrap: Bootstrap, **settings: Any) -> None:
+        super().__init__(partial(AsyncAdmin, nouns.bootstrap(bootstrap, "bootstrap"), **settings))
 
     def call(self, ask: Callable[[AsyncAdmin], Awaitable[T]]) -> T:
-        """Make a call of the async admin client, and return its result."""
+        """Run an async function that takes the trio admin client, and return its result."""
         return self._thread.call(ask)
+
+    describe_cluster = _waits(AsyncAdmin.describe_cluster)
+    list_topics = _waits(AsyncAdmin.list_topics)
+    describe_topics = _waits(AsyncAdmin.describe_topics)
+    create_topics = _waits(AsyncAdmin.create_topics)
+    delete_topics = _waits(AsyncAdmin.delete_topics)
+    create_partitions = _waits(AsyncAdmin.create_partitions)
+    describe_configs = _waits(AsyncAdmin.describe_configs)
+    alter_configs = _waits(AsyncAdmin.alter_configs)
+    list_offsets = _waits(AsyncAdmin.list_offsets)
+    delete_records = _waits(AsyncAdmin.delete_records)
+    list_groups = _waits(AsyncAdmin.list_groups)
+    describe_groups = _waits(AsyncAdmin.describe_groups)
+    group_offsets = _waits(AsyncAdmin.group_offsets)
+    alter_group_offsets = _waits(AsyncAdmin.alter_group_offsets)
+    offsets_of_groups = _waits(AsyncAdmin.offsets_of_groups)
+    remove_members = _waits(AsyncAdmin.remove_members)
+    delete_groups = _waits(AsyncAdmin.delete_groups)
+    delete_group_offsets = _waits(AsyncAdmin.delete_group_offsets)
+    list_transactions = _waits(AsyncAdmin.list_transactions)
+    describe_transactions = _waits(AsyncAdmin.describe_transactions)
+    describe_producers = _waits(AsyncAdmin.describe_producers)
+    find_hanging_transactions = _waits(AsyncAdmin.find_hanging_transactions)
+    abort_transaction = _waits(AsyncAdmin.abort_transaction)
+    fence_producers = _waits(AsyncAdmin.fence_producers)
+    elect_leaders = _waits(AsyncAdmin.elect_leaders)
+    alter_partition_reassignments = _waits(AsyncAdmin.alter_partition_reassignments)
+    list_partition_reassignments = _waits(AsyncAdmin.list_partition_reassignments)
+    describe_topic_partitions = _waits(AsyncAdmin.describe_topic_partitions)
+    list_config_resources = _waits(AsyncAdmin.list_config_resources)
+    describe_features = _waits(AsyncAdmin.describe_features)
+    update_features = _waits(AsyncAdmin.update_features)
+    describe_users = _waits(AsyncAdmin.describe_users)
+    set_password = _waits(AsyncAdmin.set_password)
+    remove_password = _waits(AsyncAdmin.remove_password)
+    create_delegation_token = _waits(AsyncAdmin.create_delegation_token)
+    describe_delegation_tokens = _waits(AsyncAdmin.describe_delegation_tokens)
+    renew_delegation_token = _waits(AsyncAdmin.renew_delegation_token)
+    end_delegation_token = _waits(AsyncAdmin.end_delegation_token)
+    create_acls = _waits(AsyncAdmin.create_acls)
+    describe_acls = _waits(AsyncAdmin.describe_acls)
+    delete_acls = _waits(AsyncAdmin.delete_acls)
+    describe_quotas = _waits(AsyncAdmin.describe_quotas)
+    alter_quotas = _waits(AsyncAdmin.alter_quotas)
+    unregister_broker = _waits(AsyncAdmin.unregister_broker)
+    describe_log_dirs = _waits(AsyncAdmin.describe_log_dirs)
+    move_replicas = _waits(AsyncAdmin.move_replicas)
+    describe_quorum = _waits(AsyncAdmin.describe_quorum)
+    add_raft_voter = _waits(AsyncAdmin.add_raft_voter)
+    remove_raft_voter = _waits(AsyncAdmin.remove_raft_voter)
+    unregister_controller = _waits(AsyncAdmin.unregister_controller)

@@ -1,39 +1,115 @@
-"""Runs a trio client in a thread of its own, for code that is not async."""
+"""Runs a trio client in a thread of its own, for code that is not async.
+
+All of a client's state stays in the trio client. Other threads reach it in two ways:
+
+- `call` runs a function in the client's thread. If the caller is interrupted, the function is cancelled.
+- A thread that holds `turn` may touch the client directly, as long as it wakes no task. The event loop gives up its
+  turn only while it waits for I/O, so the holder sees what another task would see. This is a hundred times cheaper.
+
+A forked child has no such thread. It must leave the parent's client alone, because both share its sockets.
+"""
 
 from __future__ import annotations
 
+import os
 import threading
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, suppress
 from types import TracebackType
-from typing import Any, Final, Generic, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Generic, NoReturn, Self, TypeVar
 
 import trio
 
-from barnabas.client.errors import ClientClosed
+from barnabas.client.errors import ClientClosed, ConfigurationError
 
 C = TypeVar("C", bound=AbstractAsyncContextManager[Any])
 T = TypeVar("T")
 
+_NOT_OPEN: Final = "the client is not open: use it inside its `with` block, or call open()"
+_CLOSED: Final = "the client was closed meanwhile"
+_THREAD_NAME: Final = "barnabas-client"
+_inherited: Final[list[object]] = []
+"""The parents' clients. If they were collected, their tasks would clean up the parents' connections."""
+_reopening: Final[dict[int, threading.Lock]] = {}
+"""A lock for each process, because a child may inherit its parent's lock while that is held."""
+
+
+class _Turns(trio.abc.Instrument):
+    """Releases the turn while the event loop waits."""
+
+    def __init__(self, turn: threading.RLock) -> None:
+        self._turn: Final = turn
+
+    def before_io_wait(self, timeout: float) -> None:
+        self._turn.release()
+
+    def after_io_wait(self, timeout: float) -> None:
+        self._turn.acquire()
+
+
+class _Call(Generic[T]):
+    """One call on its way to the client's thread and back."""
+
+    def __init__(self, ask: Callable[[], Awaitable[T]]) -> None:
+        self._ask: Final = ask
+        self.scope: Final = trio.CancelScope()
+        self.running: Final = threading.Lock()
+        self.running.acquire()
+        self.has_ended = False
+        self.result: T
+        self.error: BaseException | None = None
+
+    def start(self) -> None:
+        """A system task outlives the client's block, so a callback can still commit while the client closes."""
+        try:
+            trio.lowlevel.spawn_system_task(self._run)
+        except RuntimeError:  # the event loop is ending
+            self._end(ClientClosed(_CLOSED))
+
+    async def _run(self) -> None:
+        error: BaseException | None = ClientClosed(_CLOSED)
+        try:
+            with self.scope:
+                try:
+                    self.result, error = await self._ask(), None
+                except BaseException as raised:
+                    if _is_cancellation(raised):
+                        raise
+                    error = raised
+        finally:
+            self._end(error)
+
+    def _end(self, error: BaseException | None) -> None:
+        self.error, self.has_ended = error, True
+        self.running.release()
+
+
+def _is_cancellation(error: BaseException) -> bool:
+    if isinstance(error, BaseExceptionGroup):
+        return all(map(_is_cancellation, error.exceptions))
+    return isinstance(error, trio.Cancelled)
+
 
 class ClientThread(Generic[C]):
-    """A thread whose event loop holds one client open."""
+    """A thread whose event loop holds one client open, once."""
 
     def __init__(self, make: Callable[[], C], beside: Callable[[C], Awaitable[None]] | None = None) -> None:
         """`make` is called in the thread. `beside` runs there until the client is closed."""
+        self.turn: Final = threading.RLock()
+        self.pid: Final = os.getpid()
+        """The process that has the thread."""
+        self.client: C
         self._make: Final = make
         self._beside: Final = beside
         self._started: Final = threading.Event()
-        self._thread: threading.Thread | None = None
+        self._thread: Final = threading.Thread(target=self._run, name=_THREAD_NAME, daemon=True)
         self._token: trio.lowlevel.TrioToken | None = None
-        self._client: C | None = None
-        self._stop: trio.Event
+        self._stop: Final = trio.Event()
         self._leaving: BaseException | None = None
         self._error: BaseException | None = None
 
     def open(self) -> None:
         """Start the thread, and wait until the client is open. Raises the error if that fails."""
-        self._thread = threading.Thread(target=self._run, name="barnabas-client", daemon=True)
         self._thread.start()
         self._started.wait()
         if self._error is not None:
@@ -42,32 +118,37 @@ class ClientThread(Generic[C]):
 
     def close(self, error: BaseException | None) -> None:
         """Leave the client's block with this error, and wait until it exits. Raises any other error from the block."""
-        if self._thread is None or self._token is None:
-            return
         self._leaving = error
-        with suppress(trio.RunFinishedError):  # it ended by itself, and its error is raised below
-            self._token.run_sync_soon(self._stop.set)
+        with suppress(ClientClosed):  # it ended by itself, and its error is raised below
+            self.soon(self._stop.set)
         self._thread.join()
-        self._client = None
         if self._error is not None and self._error is not error:
             raise self._error
 
     def call(self, ask: Callable[[C], Awaitable[T]]) -> T:
         """Make an async call of the client, and return the result."""
-        if self._client is None or self._token is None:
-            raise ClientClosed("the client is not open: use it inside its `with` block")
-        client = self._client
-
-        async def run() -> T:
-            return await ask(client)
-
+        if threading.current_thread().name == _THREAD_NAME:
+            raise ConfigurationError("an async callback cannot wait for a blocking client: make it a plain function")
+        call = _Call(lambda: ask(self.client))
+        self.soon(call.start)
         try:
-            return trio.from_thread.run(run, trio_token=self._token)
-        except (trio.RunFinishedError, trio.Cancelled):
-            raise ClientClosed("the client was closed meanwhile") from self._error
+            call.running.acquire()
+        except BaseException:
+            with suppress(ClientClosed):
+                self.soon(call.scope.cancel)
+            if not call.has_ended:
+                call.running.acquire()
+            raise
+        if isinstance(call.error, ClientClosed) and self._error is not None:
+            raise call.error from self._error
+        if call.error is not None:
+            raise call.error
+        return call.result
 
     def look(self, see: Callable[[C], T]) -> T:
         """Like `call`, for a function that is not async."""
+        if threading.current_thread() is self._thread:
+            return see(self.client)
 
         async def ask(client: C) -> T:
             return see(client)
@@ -76,29 +157,29 @@ class ClientThread(Generic[C]):
 
     def soon(self, do: Callable[[], object]) -> None:
         """Make this call in the thread, without waiting for it."""
-        if self._token is None:
-            raise ClientClosed("the client is not open: use it inside its `with` block")
+        if self._token is None or self.pid != os.getpid():
+            raise ClientClosed("the client is not open in this process")
         try:
             self._token.run_sync_soon(do)
         except trio.RunFinishedError:
-            raise ClientClosed("the client was closed meanwhile") from self._error
+            raise ClientClosed(_CLOSED) from self._error
 
     def _run(self) -> None:
         try:
-            trio.run(self._main)
+            with self.turn:
+                trio.run(self._main, instruments=[_Turns(self.turn)])
         except BaseException as error:  # noqa: BLE001 - raised in the thread that waits for it
             self._error = error
         finally:
             self._started.set()
 
     async def _main(self) -> None:
-        self._stop = trio.Event()
-        client = self._make()
-        async with client:
+        self.client = self._make()
+        async with self.client:
             async with trio.open_nursery() as nursery:
                 if self._beside is not None:
-                    nursery.start_soon(self._beside, client)
-                self._client, self._token = client, trio.lowlevel.current_trio_token()
+                    nursery.start_soon(self._beside, self.client)
+                self._token = trio.lowlevel.current_trio_token()
                 self._started.set()
                 await self._stop.wait()
                 nursery.cancel_scope.cancel()
@@ -107,14 +188,86 @@ class ClientThread(Generic[C]):
 
 
 class BlockingClient(Generic[C]):
-    """`with` for a client in a thread."""
+    """Opens and closes a client in a thread, and gives a forked child a client of its own."""
 
-    def __init__(self, make: Callable[[], C], beside: Callable[[C], Awaitable[None]] | None = None) -> None:
-        self._thread: Final = ClientThread(make, beside)
+    def __init__(self, make: Callable[[], C], *, why_not_in_child: str | None = None) -> None:
+        """`why_not_in_child`: the reason why a forked child cannot go on with this client."""
+        self._make: Final = make
+        self._why_not_in_child: Final = why_not_in_child
+        self._opened: ClientThread[C] | None = None
+
+    def open(self) -> Self:
+        """Open the client without a `with` block, for example for a whole module. Call `close` at the end."""
+        return self.__enter__()
+
+    def close(self) -> None:
+        """Do what the end of the `with` block does. A client that is not open stays as it is."""
+        self._close(None)
 
     def __enter__(self) -> Self:
-        self._thread.open()
+        if self._opened is not None and self._opened.pid == os.getpid():
+            raise ConfigurationError("the client is open already")
+        self._start()
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None) -> None:
-        self._thread.close(error)
+        self._close(error)
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a client cannot be copied or sent to another process: create one there")
+
+    if not TYPE_CHECKING:
+
+        async def __aenter__(self) -> NoReturn:
+            raise TypeError("a blocking client needs a plain `with`: for trio, import it from barnabas.client")
+
+        async def __aexit__(self, *error: object) -> None:
+            """Python looks for this before it calls `__aenter__`."""
+
+    def _new_thread(self) -> ClientThread[C]:
+        return ClientThread(self._make)
+
+    def _start(self) -> None:
+        thread = self._new_thread()
+        thread.open()
+        if self._opened is not None:
+            _inherited.append(self._opened)
+        self._opened = thread
+
+    def _before_closing(self) -> None:
+        """Called at the end of a block that had no error."""
+
+    def _close(self, error: BaseException | None) -> None:
+        thread = self._opened
+        if thread is None:
+            return
+        if thread.pid != os.getpid():
+            _inherited.append(thread)
+            self._opened = None
+            return
+        try:
+            if error is None:
+                self._before_closing()
+        except BaseException as late:
+            error = late
+            raise
+        finally:
+            try:
+                thread.close(error)
+            finally:
+                self._opened = None
+
+    @property
+    def _thread(self) -> ClientThread[C]:
+        """The thread that runs the client in this process."""
+        thread = self._opened
+        if thread is None:
+            raise ClientClosed(_NOT_OPEN)
+        if thread.pid == os.getpid():
+            return thread
+        if self._why_not_in_child is not None:
+            raise ClientClosed(f"this client was opened before a fork, and {self._why_not_in_child}: open a new one")
+        with _reopening.setdefault(os.getpid(), threading.Lock()):
+            if self._opened is thread:
+                self._start()
+        return self._thread

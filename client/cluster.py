@@ -14,12 +14,16 @@ from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack
 
 import trio
 
+from barnabas.client.arguments import nouns
+from barnabas.client.arguments.checked import checked_settings
 from barnabas.client.background import Background
 from barnabas.client.connection import CannotConnect, ClientConnection, ConnectionLost, WrongNode, connect
 from barnabas.client.errors import BrokerError, ClientClosed, ConfigurationError, NoBrokersAvailable, TimedOut, check
 from barnabas.client.metadata import ClusterView, Node, TopicView
 from barnabas.client.retries import retry_pause
 from barnabas.client.security import SecuritySettings, security_of
+from barnabas.client.settings import settings_of
+from barnabas.client.wrong_loop import TrioClient, check_trio
 from barnabas.net.addresses import host_port_text, parse_host_port
 from barnabas.net.transport import Network, TcpNetwork
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -31,6 +35,8 @@ if TYPE_CHECKING:
 
 M = TypeVar("M", bound=ResponseMessage)
 Address = tuple[str, int]
+Bootstrap = str | Address | Iterable[str | Address]
+"""The brokers to begin with: "host:port", several with commas between them, or a list."""
 
 _CONNECT_TIMEOUT: Final = 10.0
 _ANSWER_PATIENCE: Final = 5.0
@@ -65,12 +71,14 @@ class Backoff:
         await trio.sleep(pause)
 
 
-class Cluster:
+class Cluster(TrioClient):
     """The connections to a cluster, which several clients may share. Open it with `async with Cluster(...)`."""
 
+    @checked_settings
+    @settings_of("Cluster")
     def __init__(
         self,
-        bootstrap: str,
+        bootstrap: Bootstrap,
         *,
         client_id: str = "barnabas",
         request_timeout: float = 30.0,
@@ -79,12 +87,12 @@ class Cluster:
         rng: random.Random | None = None,
         **security: Unpack[SecuritySettings],
     ) -> None:
-        """`bootstrap`: host:port, several separated by commas. `request_timeout`: seconds, retries included.
+        """`bootstrap`: host:port, or several in a list or with commas. `request_timeout`: seconds, retries included.
 
         `metadata_max_age`: seconds until the cluster asks again for a topic's metadata. `security`: see
         SecuritySettings.
         """
-        self.bootstrap: Final = parse_bootstrap(bootstrap)
+        self.bootstrap: Final = parse_bootstrap(nouns.bootstrap(bootstrap, "bootstrap"))
         self.view: Final = ClusterView()
         self.request_timeout: Final = request_timeout
         self.rng: Final = rng or random.Random()
@@ -109,6 +117,7 @@ class Cluster:
         self._nursery: trio.Nursery | None = None
 
     async def __aenter__(self) -> Self:
+        check_trio()
         self._nursery = await self._stack.enter_async_context(Background())
         return self
 

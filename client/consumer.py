@@ -9,14 +9,16 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import AsyncExitStack, suppress
 from functools import partial
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, Self, Unpack
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NoReturn, Self, Unpack
 
 import trio
 
+from barnabas.client.arguments import nouns
+from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.background import Background
 from barnabas.client.batch_in_hand import BatchInHand
 from barnabas.client.batches import Batches
-from barnabas.client.cluster import Cluster
+from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.deserializer import AnyDeserializer, Deserializer
 from barnabas.client.errors import ClientError, ConfigurationError, TimedOut
 from barnabas.client.fetch_task import FetchConfig, FetchTask
@@ -25,6 +27,7 @@ from barnabas.client.offsets import OffsetSpec, list_offsets
 from barnabas.client.positions import UNKNOWN, ConsumerRecord, K, Place, Position, V
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.settings import check_at_least, settings_of
+from barnabas.client.wrong_loop import TrioClient
 
 if TYPE_CHECKING:
     from barnabas.client.groups.committed import OffsetAndMetadata
@@ -38,7 +41,12 @@ Topics = Iterable[str] | str | re.Pattern[str]
 """Several topic names, one name, or a pattern that must match whole names."""
 
 
-class Consumer(Generic[K, V]):
+def _flat(groups: Iterable[Place | Iterable[Place]]) -> set[Place]:
+    return {place for group in groups for place in nouns.places(group, "places")}
+
+
+@checked_arguments
+class Consumer(TrioClient, Generic[K, V]):
     """Reads the partitions that its group assigns, or those that you choose with `assign`. Open it with `async with`.
     Only one task at a time may iterate.
 
@@ -49,7 +57,7 @@ class Consumer(Generic[K, V]):
     @settings_of("Consumer")
     def __init__(
         self,
-        bootstrap: str | Cluster,
+        bootstrap: Bootstrap | Cluster,
         *,
         topics: Topics | None = None,
         group: str | None = None,
@@ -82,7 +90,7 @@ class Consumer(Generic[K, V]):
     ) -> None:
         """Args, named as Kafka's settings; times in seconds, sizes in bytes:
 
-        bootstrap: host:port, several separated by commas; or an open Cluster, which stays open.
+        bootstrap: host:port, or several in a list or with commas; or an open Cluster, which stays open.
         group: the group's name. With `topics` the group's members share the partitions. Without `topics` you choose
             partitions with `assign`, and the group only keeps your commits.
         topics: names, or a compiled pattern that must match whole names. Topics that are created later count too.
@@ -95,7 +103,7 @@ class Consumer(Generic[K, V]):
         max_poll_interval: if you take longer to ask for the next record, the consumer leaves the group and others take
             its partitions. It rejoins when you ask again. A rebalance waits for you just as long.
         enable_auto_commit, auto_commit_interval: whether finished records are committed for you, and how often.
-        on_assigned, on_revoked, on_lost: async functions that get partitions. They are called before the first record,
+        on_assigned, on_revoked, on_lost: functions that get partitions, plain or async. Called before the first record,
             after the last one (you can still commit), and when others may already have the partitions (`on_revoked` is
             the default for `on_lost`).
         auto_offset_reset: where to start without a committed offset, or when the offset is no longer in the log:
@@ -113,8 +121,8 @@ class Consumer(Generic[K, V]):
         security: TLS and SASL, see SecuritySettings.
         """
         self._stack: Final = AsyncExitStack()
-        self._owned: Final = isinstance(bootstrap, str)
-        if isinstance(bootstrap, str):
+        self._owned: Final = not isinstance(bootstrap, Cluster)
+        if not isinstance(bootstrap, Cluster):
             bootstrap = Cluster(bootstrap, client_id=client_id, request_timeout=request_timeout, **security)
         else:
             check_not_beside_cluster(security)
@@ -127,6 +135,8 @@ class Consumer(Generic[K, V]):
             raise ConfigurationError(f"fetch_max_wait={fetch_max_wait:g}; it must be from 0 to below request_timeout")
         if topics is not None and group is None:
             raise ConfigurationError("topics without a group: give a group, or assign partitions")
+        self._offset_reset: Final = auto_offset_reset
+        self._was_opened = False
         self._read_committed: Final = isolation_level == "read_committed"
         self._fetching: Final = Fetching(
             FetchingConfig(
@@ -194,6 +204,9 @@ class Consumer(Generic[K, V]):
         return Membership(config, self.cluster, self._fetching, self._reading, wanted, metadata_max_age=age)
 
     async def __aenter__(self) -> Self:
+        if self._was_opened and self._membership is not None:
+            raise ConfigurationError("a consumer with a group can be opened only once: create a new one")
+        self._was_opened = True
         if self._owned:
             await self._stack.enter_async_context(self.cluster)
         nursery = await self._stack.enter_async_context(Background())
@@ -217,12 +230,15 @@ class Consumer(Generic[K, V]):
 
     # Assignment and positions
 
-    async def assign(self, starts: Mapping[Place, Start], *, stop_at_end: bool = False) -> None:
+    async def assign(self, starts: Mapping[Place, Start] | Iterable[Place], *, stop_at_end: bool = False) -> None:
         """Read these partitions, each (topic, number) from its start, and no others.
 
+        Partitions in a list begin at the group's committed offsets, or else where `auto_offset_reset` says.
         With `stop_at_end` the iteration ends where the partitions end now. Raises ClientError if one does not exist.
         """
         self._check_by_hand("assign")
+        if not isinstance(starts, Mapping):
+            starts = await self._default_starts(starts)
         wrong = [
             start for start in starts.values() if not isinstance(start, int) and start not in ("earliest", "latest")
         ]
@@ -236,6 +252,13 @@ class Consumer(Generic[K, V]):
         ends = await self.offsets(dict.fromkeys(starts, "latest")) if stop_at_end else {}
         offsets |= await self.offsets(asked)
         self._read_by_hand(Position(*place, offsets[place], ends.get(place)) for place in starts)
+
+    async def _default_starts(self, places: Iterable[Place]) -> Mapping[Place, Start]:
+        if self._membership is not None:
+            return {place: at.offset for place, at in (await self._membership.starts(places)).items()}
+        if self._offset_reset == "none":
+            raise ConfigurationError('with auto_offset_reset="none", give each partition a start: {("orders", 0): 42}')
+        return dict.fromkeys(places, self._offset_reset)
 
     async def assign_committed(self, places: Iterable[Place]) -> None:
         """Read these partitions from the group's committed offsets, without being a member."""
@@ -281,14 +304,22 @@ class Consumer(Generic[K, V]):
         self._reading.drop(*place)
         self._fetch_task.wake()
 
-    def pause(self, *places: Place) -> None:
-        """Stop returning records of these partitions, after the rest of the current batch."""
-        self._fetching.pause(places, paused=True)
+    def _read_again(self) -> None:
+        """Fetch the current batch again, from the last record that was taken from it."""
+        current = self._reading.current
+        if current is not None and self._fetching.reads(current):
+            offset = self._reading.consumed(with_record_in_hand=False)[current.place]
+            self._seek(current.place, offset)
+
+    def pause(self, *places: Place | Iterable[Place]) -> None:
+        """Stop returning records of these partitions until `resume`."""
+        self._fetching.pause(_flat(places), paused=True)
+        self._reading.hold_paused()
         self._fetch_task.wake()
 
-    def resume(self, *places: Place) -> None:
+    def resume(self, *places: Place | Iterable[Place]) -> None:
         """Return records of these partitions again."""
-        self._fetching.pause(set(places) - self._reading.leaving, paused=False)
+        self._fetching.pause(_flat(places) - self._reading.leaving, paused=False)
         self._something_arrived()
         self._fetch_task.wake()
 
@@ -378,7 +409,7 @@ class Consumer(Generic[K, V]):
             raise ConfigurationError("this consumer has no group to commit to: give it one")
         return self._membership
 
-    def consumed(self, *, with_record_in_hand: bool) -> dict[Place, int]:
+    def consumed(self, *, with_record_in_hand: bool = True) -> dict[Place, int]:
         """The offset of the next record to read in each partition. `with_record_in_hand` counts the current record as
         read.
         """
@@ -388,6 +419,11 @@ class Consumer(Generic[K, V]):
 
     def __aiter__(self) -> Self:
         return self
+
+    if not TYPE_CHECKING:
+
+        def __iter__(self) -> NoReturn:
+            raise TypeError("this Consumer needs `async for` under trio: for plain code, use barnabas.client.blocking")
 
     async def __anext__(self) -> ConsumerRecord[K, V]:
         """The next record. This is a checkpoint only when a new batch is needed."""

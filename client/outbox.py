@@ -9,6 +9,7 @@ from __future__ import annotations
 import threading
 from collections import deque
 from collections.abc import Callable, Sequence
+from datetime import datetime
 from typing import Any, Final
 
 import trio
@@ -37,7 +38,7 @@ class Parcel:
         key: Any,
         headers: Headers,
         partition: int | None,
-        timestamp: int | None,
+        timestamp: int | datetime | None,
         size: int,
     ) -> None:
         self.topic = topic

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NoReturn, Self, Unpack
 
 import trio
 
+from barnabas.client.arguments.checked import checked_arguments
+from barnabas.client.arguments.records import Headers, as_bytes, destination, header_list, timestamp_ms
 from barnabas.client.background import Background
 from barnabas.client.batch import record_size
 from barnabas.client.batcher import Batcher, BatcherConfig
-from barnabas.client.cluster import Cluster
+from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
 from barnabas.client.metadata import TopicView
 from barnabas.client.offsets import Place
@@ -24,10 +26,13 @@ from barnabas.client.receipts import RecordMetadata as RecordMetadata
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.sender import Sender
 from barnabas.client.serializer import AnySerializer, LookUpFirst, serializers
-from barnabas.client.settings import check_acks, check_at_least, check_compression, check_timestamp, settings_of
+from barnabas.client.settings import check_acks, check_at_least, check_compression, settings_of
+from barnabas.client.wrong_loop import TrioClient
 from barnabas.protocol.types import Buffer
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from typing_extensions import TypeVar
 
     from barnabas.client.consumer import Consumer
@@ -43,11 +48,13 @@ else:
     K, V = TypeVar("K"), TypeVar("V")
 
 _log: Final = logging.getLogger("barnabas.client")
+_NOT_OPEN: Final = "the producer is not open: use it inside its `async with` block"
 Acks = Literal["all", -1, 0, 1]
 CompressionName = Literal["none", "gzip", "snappy", "lz4", "zstd"]
 
 
-class Producer(Generic[K, V]):
+@checked_arguments
+class Producer(TrioClient, Generic[K, V]):
     """Sends records in batches, in order within each partition. By default retries never store a record twice.
 
     Open it with `async with`. The end of the block waits for records that are not yet acknowledged, at most for the
@@ -57,7 +64,7 @@ class Producer(Generic[K, V]):
     @settings_of("Producer")
     def __init__(
         self,
-        bootstrap: str | Cluster,
+        bootstrap: Bootstrap | Cluster,
         *,
         acks: Acks = "all",
         compression: CompressionName = "none",
@@ -76,7 +83,7 @@ class Producer(Generic[K, V]):
     ) -> None:
         """Args, named as Kafka's settings:
 
-        bootstrap: host:port, several separated by commas; or an open Cluster, which stays open.
+        bootstrap: host:port, or several in a list or with commas; or an open Cluster, which stays open.
         acks: replicas that must have a record before it is acknowledged: "all" in-sync ones, 1 (the leader) or 0.
         compression: the codec of batches: "none", "gzip", "snappy", "lz4" or "zstd".
         linger: seconds to wait for more records before a batch is sent. Records also gather while another batch is
@@ -95,8 +102,8 @@ class Producer(Generic[K, V]):
         """
         self._acks: Final = check_acks(acks, True if transactional_id is not None else enable_idempotence)
         self._stack: Final = AsyncExitStack()
-        self._owned: Final = isinstance(bootstrap, str)
-        if isinstance(bootstrap, str):
+        self._owned: Final = not isinstance(bootstrap, Cluster)
+        if not isinstance(bootstrap, Cluster):
             bootstrap = Cluster(bootstrap, client_id=client_id, request_timeout=request_timeout, **security)
         else:
             check_not_beside_cluster(security)
@@ -151,14 +158,14 @@ class Producer(Generic[K, V]):
         value: V,
         *,
         key: K | None = None,
-        headers: Sequence[tuple[str, Buffer | None]] = (),
+        headers: Headers = (),
         partition: int | None = None,
-        timestamp: int | None = None,
+        timestamp: int | datetime | None = None,
     ) -> RecordMetadata:
         """Send one record and wait until it is acknowledged. Call it from several tasks to fill batches.
 
-        Without `partition` the key chooses the partition; without a key, any partition is used. `timestamp` is in ms,
-        by default now. Raises ClientError. If you cancel the call, the record is still sent.
+        Without `partition` the key chooses the partition; without a key, any partition is used. `timestamp` is in ms
+        or a datetime, by default now. Raises ClientError. If you cancel the call, the record is still sent.
         """
         receipt = await self.send_soon(topic, value, key=key, headers=headers, partition=partition, timestamp=timestamp)
         return await receipt.wait()
@@ -169,17 +176,21 @@ class Producer(Generic[K, V]):
         value: V,
         *,
         key: K | None = None,
-        headers: Sequence[tuple[str, Buffer | None]] = (),
+        headers: Headers = (),
         partition: int | None = None,
-        timestamp: int | None = None,
+        timestamp: int | datetime | None = None,
     ) -> Receipt:
         """Send one record like `send`, but return a receipt at once instead of waiting for the acknowledgement.
 
         Records of one task keep their order within a partition. The call waits while `buffer_memory` is full. It is a
         checkpoint only once a batch.
         """
+        if not self._open:
+            raise ClientClosed(_NOT_OPEN)
         if self._sender.woken:
             await trio.lowlevel.checkpoint()  # let the sender run: it has had work since a batch was started
+        if topic.__class__ is not str or (partition is not None and partition.__class__ is not int):
+            topic, partition = destination(topic, partition)
         key_bytes: Any = key
         value_bytes: Any = value
         if self._serializers is not None:
@@ -187,7 +198,12 @@ class Producer(Generic[K, V]):
                 key_bytes, value_bytes = self._serializers.apply(topic, key, value)
             except LookUpFirst as missing:
                 key_bytes, value_bytes = await self._serializers.apply_after(missing, topic, key, value)
-        size = record_size(key_bytes, value_bytes, headers)
+        if key_bytes is not None and key_bytes.__class__ is not bytes:
+            key_bytes = as_bytes(key_bytes, "key", self._serializers)
+        if value_bytes is not None and value_bytes.__class__ is not bytes:
+            value_bytes = as_bytes(value_bytes, "value", self._serializers)
+        pairs = () if headers == () else header_list(headers)
+        size = record_size(key_bytes, value_bytes, pairs)
         now = self._now()
         known = self.cluster.known_topic(topic, now)
         if known is None or (partition is not None and partition not in known.partitions):
@@ -203,11 +219,11 @@ class Producer(Generic[K, V]):
             await self._wait_for_room(size)
             now = self._now()
         if not self._open:
-            raise ClientClosed("the producer is not open: use it inside its `async with` block")
+            raise ClientClosed(_NOT_OPEN)
         if self._transactions is not None:
             self._transactions.check_open()
-        stamp = time.time_ns() // 1_000_000 if timestamp is None else check_timestamp(timestamp)
-        batch, index, new = self._batcher.append(topic, number, stamp, key_bytes, value_bytes, headers, size, now)
+        stamp = time.time_ns() // 1_000_000 if timestamp is None else timestamp_ms(timestamp)
+        batch, index, new = self._batcher.append(topic, number, stamp, key_bytes, value_bytes, pairs, size, now)
         if new:
             self._sender.ended[batch] = trio.Event()
             self._sender.wake()
@@ -321,7 +337,7 @@ class Producer(Generic[K, V]):
         try:
             chosen = consumer.with_epochs(consumer.consumed_in_transaction()) if offsets is None else offsets
         except ClientError as error:
-            self._batcher.failure = self._batcher.failure or error
+            self._spoil_transaction(error)
             raise
         await self.send_offsets_of(*consumer.group_metadata, chosen)
         consumer.settle()
@@ -336,6 +352,10 @@ class Producer(Generic[K, V]):
             place: at if isinstance(at, OffsetAndMetadata) else OffsetAndMetadata(at) for place, at in offsets.items()
         }
         await self._transactional().commit_offsets(group, chosen, member)
+
+    def _spoil_transaction(self, error: ClientError) -> None:
+        """The open transaction can only be aborted now, even if the user catches the error."""
+        self._batcher.failure = self._batcher.failure or error
 
     def _transactional(self) -> Transactions:
         if self._transactions is None:

@@ -34,6 +34,10 @@ class Serializers:
         self._of_key: Final = of_key
         self._of_value: Final = of_value
 
+    def converts(self, what: str) -> bool:
+        """Whether there is a serializer for the "key", or for the "value"."""
+        return (self._of_key if what == "key" else self._of_value) is not None
+
     def apply(self, topic: str, key: Any, value: Any) -> tuple[Any, Any]:
         """The bytes of a key and a value. Raises LookUpFirst, and the serializers' errors."""
         of_key, of_value = self._of_key, self._of_value

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import wraps
-from typing import Any, Final, TypeVar, cast
+from typing import Any, TypeVar, cast
 
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.security import SETTINGS as SECURITY
 from barnabas.protocol.compression import Compression
 
-_INT64: Final = 1 << 63
 Init = TypeVar("Init", bound=Callable[..., None])
 
 
@@ -62,13 +61,6 @@ def check_compression(name: str) -> Compression:
     except ValueError:
         known = ", ".join(codec.name.lower() for codec in Compression)
         raise ConfigurationError(f"compression={name!r}; it is one of {known}") from None
-
-
-def check_timestamp(timestamp: int) -> int:
-    """Check that the wire can express a record's timestamp in ms."""
-    if not isinstance(timestamp, int) or not -_INT64 <= timestamp < _INT64:
-        raise ConfigurationError(f"timestamp={timestamp!r}; it is a number of milliseconds")
-    return timestamp
 
 
 def check_at_least(**limits: tuple[float, float]) -> None:

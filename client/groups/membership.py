@@ -14,7 +14,8 @@ These rules hold:
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from inspect import isawaitable
 from typing import Final, Literal, Protocol
 
 import trio
@@ -37,7 +38,8 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.types import uuid_text
 
 GroupProtocol = Literal["classic", "consumer"]
-RebalanceCallback = Callable[[frozenset[Place]], Awaitable[None]]
+RebalanceCallback = Callable[[frozenset[Place]], object]
+"""A plain or an async function."""
 
 _log: Final = logging.getLogger("barnabas.client")
 _CLOSE_SECONDS: Final = 5.0
@@ -65,8 +67,8 @@ def _no_start(place: Place) -> BrokerError:
 
 
 async def _call(callback: RebalanceCallback | None, places: frozenset[Place]) -> None:
-    if callback is not None and places:
-        await callback(places)
+    if callback is not None and places and isawaitable(result := callback(places)):
+        await result
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,6 +15,7 @@ from barnabas.client.errors import AuthenticationFailed, ConfigurationError, NoR
 from barnabas.client.retries import retry_pause
 from barnabas.client.schemas.http import exchange
 from barnabas.client.security import security_of
+from barnabas.client.wrong_loop import check_trio
 from barnabas.net.addresses import host_port_text
 from barnabas.net.transport import Network, TcpNetwork, TlsError, Transport
 
@@ -78,6 +79,7 @@ class Asking:
         self, read: Callable[[Any], T], method: str, *path: str | int, body: Any = None, **query: str | bool
     ) -> T:
         """Retry until there is a response. Returns the result of `read` on its JSON."""
+        check_trio("the methods of its `blocking` attribute")
         target = "/".join(quote(str(part), safe="") for part in path if part != "")
         if given := {name: "true" if value is True else value for name, value in query.items() if value}:
             target += f"?{urlencode(given)}"

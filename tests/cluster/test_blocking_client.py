@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
+import signal
+import subprocess
+import sys
+import threading
 from collections.abc import Iterator
-from inspect import get_annotations, signature
 
 import pytest
+import trio
 
-from barnabas import client
 from barnabas.client.admin import CreatedTopic, NewTopic
 from barnabas.client.blocking import Admin, Consumer, Producer
-from barnabas.client.blocking_settings import ConsumerSettings, ProducerSettings
 from barnabas.client.errors import BrokerError, ClientClosed, ClientError, ConfigurationError
-from barnabas.client.security import SecuritySettings
 from barnabas.testing import embedded
 
 pytestmark = pytest.mark.cluster
@@ -140,15 +141,6 @@ def test_a_record_that_cannot_be_taken_aborts_its_transaction(bootstrap: str) ->
         assert [record.value for record in consumer.read(10, 10)] == [b"three"]
 
 
-@pytest.mark.parametrize(("plain", "trio"), [(Producer, client.Producer), (Consumer, client.Consumer)])
-def test_the_blocking_clients_have_what_the_others_have(plain: type, trio: type) -> None:
-    names = {name for name in vars(trio) if not name.startswith("_")}
-    assert names - vars(plain).keys() <= set()
-    settings = ProducerSettings if plain is Producer else ConsumerSettings
-    known = {*signature(trio).parameters, *SecuritySettings.__annotations__} - {"bootstrap", "security"}
-    assert get_annotations(settings).keys() == known
-
-
 def test_errors_come_through(bootstrap: str) -> None:
     with Producer(bootstrap) as producer, pytest.raises(BrokerError, match="INVALID_TOPIC"):
         producer.send("not a topic", b"")
@@ -163,3 +155,157 @@ def test_errors_come_through(bootstrap: str) -> None:
 def test_an_error_of_the_block_leaves_it_as_it_is(bootstrap: str) -> None:
     with pytest.raises(ZeroDivisionError), Producer(bootstrap):
         _ = 1 / 0
+
+
+def fill(bootstrap, topic, count):
+    new_topic(bootstrap, topic)
+    with Producer(bootstrap, linger=60) as producer:
+        for number in range(count):
+            producer.send_soon(topic, b"%d" % number, partition=0)
+    return {"group": topic, "topics": topic, "auto_offset_reset": "earliest"}
+
+
+def committed(bootstrap, group):
+    with Admin(bootstrap) as admin:
+        return {place: at.offset for place, at in admin.group_offsets(group).items()}.get((group, 0))
+
+
+def test_the_group_sees_progress_with_each_record(bootstrap):
+    with Consumer(bootstrap, **fill(bootstrap, "progress", 5)) as consumer:
+        seen = set()
+        for offset in range(5):
+            assert next(consumer).offset == offset
+            assert consumer.consumed(with_record_in_hand=False)["progress", 0] == offset
+            assert consumer.consumed()["progress", 0] == offset + 1
+            assert consumer.lag()["progress", 0] == 4 - offset
+            seen.add(consumer._thread.look(lambda inner: inner._reading.progress))
+        assert len(seen) == 5
+
+
+def test_an_error_commits_the_records_before_the_one_in_hand(bootstrap):
+    settings = fill(bootstrap, "failing", 10)
+    with pytest.raises(ZeroDivisionError), Consumer(bootstrap, **settings) as consumer:
+        [1 / (record.offset - 6) for record in consumer]
+    assert committed(bootstrap, "failing") == 6
+
+
+def test_records_before_and_after_an_undecodable_one_arrive(bootstrap):
+    settings = fill(bootstrap, "undecodable", 3)
+    with Consumer(bootstrap, value_deserializer=lambda value: 1 // (int(value) - 1), **settings) as consumer:
+        records = iter(consumer)
+        assert next(records).value == -1
+        with pytest.raises(ClientError, match="offset 1"):
+            next(records)
+        assert next(records).value == 1
+
+
+def test_a_plain_callback_may_call_its_consumer(bootstrap):
+    settings = fill(bootstrap, "callbacks", 5) | {"enable_auto_commit": False}
+    consumer = Consumer(bootstrap, on_revoked=lambda _: consumer.commit(), **settings)
+    with consumer:
+        assert [next(consumer).offset for _ in range(2)] == [0, 1]
+    assert committed(bootstrap, "callbacks") == 2
+
+
+def test_an_async_callback_that_would_wait_for_itself_is_refused(bootstrap):
+    async def commit(_):
+        consumer.commit()
+
+    consumer = Consumer(bootstrap, on_revoked=commit, **fill(bootstrap, "itself", 1))
+    with pytest.raises(ConfigurationError, match="plain function"), consumer:
+        next(consumer)
+
+
+def test_an_interrupted_wait_takes_no_records(bootstrap):
+    new_topic(bootstrap, "interrupted")
+    main = threading.get_ident()
+
+    async def interrupt(_):
+        while consumer._opened is None or not consumer._opened.client._reading._waiting:
+            await trio.lowlevel.checkpoint()
+        signal.pthread_kill(main, signal.SIGUSR1)
+
+    before = signal.signal(signal.SIGUSR1, signal.default_int_handler)
+    settings = {"group": "interrupted", "topics": "interrupted", "auto_offset_reset": "earliest"}
+    consumer = Consumer(bootstrap, on_assigned=interrupt, **settings)
+    try:
+        with consumer, Producer(bootstrap) as producer:
+            with pytest.raises(KeyboardInterrupt):
+                consumer.next_batch()
+            producer.send("interrupted", b"kept", partition=0)
+            assert [record.value for record in consumer.read(max_wait=60)] == [b"kept"]
+    finally:
+        signal.signal(signal.SIGUSR1, before)
+
+
+def test_an_interruption_inside_a_batch_skips_nothing(bootstrap):
+    interruptions = [KeyboardInterrupt()]
+
+    def decode(value):
+        if value == b"1" and interruptions:
+            raise interruptions.pop()
+        return value
+
+    with Consumer(bootstrap, value_deserializer=decode, **fill(bootstrap, "inside", 3)) as consumer:
+        assert next(consumer).offset == 0
+        with pytest.raises(KeyboardInterrupt):
+            next(consumer)
+        assert [next(consumer).offset for _ in range(2)] == [1, 2]
+
+
+def test_a_buffer_may_be_used_again_at_once(bootstrap):
+    new_topic(bootstrap, "buffer")
+    buffer = bytearray(1)
+    with Producer(bootstrap) as producer:
+        for buffer[0] in range(50):
+            producer.send_soon("buffer", buffer, partition=0, headers=[("copy", buffer)])
+    with Consumer(bootstrap) as consumer:
+        consumer.assign({("buffer", 0): 0}, stop_at_end=True)
+        assert [(r.value[0], r.headers[0][1][0]) for r in consumer] == [(n, n) for n in range(50)]
+
+
+FORKING = """
+import os, signal, sys
+from barnabas.client import ClientClosed, blocking
+
+address = sys.argv[1]
+producer = blocking.Producer(address, linger=0.01).open()
+with (
+    blocking.Admin(address) as admin,
+    blocking.Producer(address, transactional_id="forked") as transactional,
+    blocking.Consumer(address) as consumer,
+):
+    producer.send("forked", b"before", partition=0)
+    consumer.assign({("forked", 0): 0})
+    assert next(consumer).value == b"before"
+    if not (child := os.fork()):
+        signal.alarm(120)
+        assert "forked" in admin.describe_topics("forked")
+        for refused in (transactional.begin_transaction, consumer.__next__, consumer.read):
+            try:
+                refused()
+            except ClientClosed as error:
+                print("fork" in str(error))
+        producer.send_soon("forked", b"child", partition=0)
+        sys.exit()
+    assert os.waitpid(child, 0)[1] == 0
+    producer.send("forked", b"after", partition=0)
+    print(next(consumer).value, next(consumer).value)
+"""
+
+
+def test_a_forked_child_works_or_is_told_and_its_parent_goes_on(bootstrap):
+    new_topic(bootstrap, "forked")
+    command = [sys.executable, "-W", "ignore::DeprecationWarning", "-c", FORKING, bootstrap]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=240, check=False)
+    assert (done.stdout, done.stderr) == ("True\nTrue\nTrue\nb'child' b'after'\n", "")
+
+
+def test_a_client_can_be_opened_again(bootstrap):
+    new_topic(bootstrap, "again")
+    producer = Producer(bootstrap)
+    for offset in range(2):
+        with producer:
+            assert producer.send("again", b"", partition=0).offset == offset
+            with pytest.raises(ConfigurationError, match="open already"):
+                producer.open()

@@ -1,0 +1,144 @@
+"""The rule for each argument of the clients, by its annotation. A test checks that no argument lacks one."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import Any, Final
+
+from barnabas.client.arguments import nouns
+from barnabas.client.arguments.nouns import by_place, having, int32, int64, texts
+from barnabas.client.arguments.rules import (
+    Rule,
+    anything,
+    flag,
+    function,
+    mapping,
+    number,
+    optional,
+    positive_seconds,
+    seconds,
+    several,
+    text,
+    whole,
+)
+
+
+def _bootstrap_or_cluster(value: Any, name: str) -> Any:
+    from barnabas.client.cluster import Cluster
+
+    return value if isinstance(value, Cluster) else nouns.bootstrap(value, name)
+
+
+def _limit(value: Any, name: str) -> Any:
+    """A limit that only the client knows, so that it may be infinite."""
+    return value if value == math.inf else int64(value, name)
+
+
+def _text_or_whole(value: Any, name: str) -> Any:
+    return value if isinstance(value, str) else int32(value, name)
+
+
+_BY_TYPE: Final[Mapping[str, Rule]] = {
+    "bool": flag,
+    "int": int32,
+    "float": seconds,
+    "str": text,
+    "int | str": _text_or_whole,
+    "Iterable[str]": texts,
+    "Iterable[int]": several(int32),
+    "Mapping[str, int]": mapping(text, int32, '{"name": 3}'),
+    "Mapping[str, str]": mapping(text, text, '{"name": "value"}'),
+    "Mapping[str, Any]": mapping(text, anything, '{"name": "value"}'),
+    # Settings
+    "Bootstrap": nouns.bootstrap,
+    "Bootstrap | Cluster": _bootstrap_or_cluster,
+    "Network": having("connect", "a Network"),
+    "random.Random": having("random", "a random.Random"),
+    "Acks": anything,
+    "CompressionName": text,
+    "GroupProtocol": text,
+    "OffsetReset": text,
+    "Literal['read_uncommitted', 'read_committed']": text,
+    "Topics": nouns.subscription,
+    "RebalanceCallback": function,
+    "AnySerializer[K]": nouns.codec,
+    "AnySerializer[V]": nouns.codec,
+    "AnyDeserializer[K]": nouns.codec,
+    "AnyDeserializer[V]": nouns.codec,
+    # Partitions and offsets
+    "Place": nouns.place,
+    "Iterable[Place]": nouns.places,
+    "Place | Iterable[Place]": nouns.places,
+    "Mapping[Place, Start] | Iterable[Place]": nouns.starts,
+    "Mapping[Place, OffsetSpec]": by_place(nouns.offset_spec, '"latest"'),
+    "Mapping[Place, int]": by_place(int64, "42"),
+    "Mapping[Place, int | OffsetAndMetadata]": nouns.offsets_to_commit,
+    "Mapping[Place, str]": by_place(text, '"/data/2"'),
+    "Mapping[Place, Sequence[int] | None]": by_place(optional(nouns.broker_ids), "[1, 2]"),
+    "Consumer[Any, Any]": having("with_epochs", "a Consumer"),
+    "Generation": having("epoch", "the second item of a consumer's group_metadata"),
+    # Administration
+    "Iterable[NewTopic]": nouns.new_topics,
+    "Mapping[str, Sequence[Sequence[int]]]": mapping(text, nouns.assignments, '{"orders": [[1, 2]]}'),
+    "Mapping[str, Mapping[str, NewValue]]": mapping(
+        nouns.resource_name,
+        mapping(text, nouns.new_value, '{"retention.ms": 60000}'),
+        '{"orders": {"retention.ms": 60000}}',
+    ),
+    "ProducerState": having("producer_id", "a ProducerState from describe_producers"),
+    "Iterable[Acl]": several(nouns.acl),
+    "AclFilter": nouns.acl_filter,
+    "QuotaEntity": nouns.quota_entity,
+    "Mapping[QuotaEntity, Mapping[str, float | None]]": mapping(
+        nouns.quota_entity,
+        mapping(text, optional(number), '{"producer_byte_rate": 1024}'),
+        '{QuotaEntity(user="billing"): {"producer_byte_rate": 1024}}',
+    ),
+    # The schema registry
+    "Schema": nouns.schema,
+    "Version": _text_or_whole,
+    "Version | Literal['all']": _text_or_whole,
+}
+
+_BY_NAME: Final[Mapping[str, Rule]] = {
+    "offset": nouns.offset,
+    "kind": nouns.config_kind,
+    "kinds": several(nouns.config_kind),
+    "describe_configs.names": several(nouns.resource_name),
+    "producer_ids": several(int64),
+    "longer_than_ms": int64,
+    "older_than_ms": int64,
+    "now_ms": nouns.milliseconds,
+    "page": whole(1),
+    "iterations": whole(1),
+    "buffer_memory": _limit,
+    "max_buffered": _limit,
+    "max_records": _limit,
+    "fetch_min_bytes": whole(0),
+    "fetch_max_bytes": whole(0),
+    "max_partition_fetch_bytes": whole(0),
+    "timeout": positive_seconds,
+    "request_timeout": positive_seconds,
+    "transaction_timeout": positive_seconds,
+    "url": lambda value, name: ",".join(texts(value, name)),
+}
+"""Arguments for which the type does not say enough. A name may have its method's name in front."""
+
+SECURITY: Final[Mapping[str, Rule]] = {
+    "security_protocol": text,
+    "ssl_check_hostname": flag,
+    "sasl_tokenauth": flag,
+    "sasl_mechanism": optional(text),
+    "sasl_username": optional(text),
+    "sasl_password": optional(text),
+    "sasl_oauthbearer_token": optional(function),
+}
+"""The security settings in which a wrong type would otherwise show only when the client connects, or never."""
+
+
+def rule_for(method: str, name: str, annotation: str) -> Rule | None:
+    """The rule for a method's argument, or None if the table has none."""
+    plain = annotation.removesuffix(" | None")
+    rule = _BY_NAME.get(f"{method}.{name}") or _BY_NAME.get(name) or _BY_TYPE.get(plain)
+    return rule if rule is None or plain == annotation else optional(rule)

@@ -1,0 +1,64 @@
+"""The blocking and the trio clients have the same methods, arguments and settings, and every argument has a rule."""
+
+from inspect import Parameter, get_annotations, signature
+
+import pytest
+
+from barnabas import client
+from barnabas.client import blocking, receipts
+from barnabas.client.arguments.checked import methods_to_check
+from barnabas.client.arguments.table import SECURITY, rule_for
+from barnabas.client.blocking_settings import ConsumerSettings, ProducerSettings
+from barnabas.client.schemas.rest import BlockingRegistry, SchemaRegistry
+from barnabas.client.security import SecuritySettings
+
+PAIRS = [
+    (blocking.Producer, client.Producer, {"open", "close"}),
+    (blocking.Consumer, client.Consumer, {"open", "close"}),
+    (blocking.Admin, client.Admin, {"open", "close", "call"}),
+    (blocking.Receipt, receipts.Receipt, set()),
+    (BlockingRegistry, SchemaRegistry, set()),
+]
+
+
+def public(kind):
+    return {name: getattr(kind, name) for name in dir(kind) if not name.startswith("_") and name != "blocking"}
+
+
+def shape(member):
+    if isinstance(member, property):
+        return "a property"
+    parameters = signature(member).parameters.values()
+    return [(each.name, each.kind, each.default, str(each.annotation).removeprefix("Write")) for each in parameters]
+
+
+@pytest.mark.parametrize(("plain", "trio", "only_plain"), PAIRS)
+def test_the_methods_and_their_arguments_are_the_same(plain, trio, only_plain):
+    assert public(plain).keys() - only_plain == public(trio).keys()
+    for name, member in public(trio).items():
+        assert shape(getattr(plain, name)) == shape(member), name
+
+
+@pytest.mark.parametrize(("plain", "trio"), [pair[:2] for pair in PAIRS])
+def test_no_blocking_method_stands_for_another_one(plain, trio):
+    methods = {name: member for name, member in public(plain).items() if not isinstance(member, property)}
+    assert [member.__name__ for member in methods.values()] == list(methods)
+
+
+@pytest.mark.parametrize(("typed", "trio"), [(ProducerSettings, client.Producer), (ConsumerSettings, client.Consumer)])
+def test_the_settings_are_the_same(typed, trio):
+    known = {*signature(trio).parameters, *SecuritySettings.__annotations__} - {"bootstrap", "security"}
+    assert get_annotations(typed).keys() == known
+
+
+@pytest.mark.parametrize("kind", [client.Producer, client.Consumer, client.Admin, client.Cluster, SchemaRegistry])
+def test_every_argument_has_a_rule(kind):
+    methods = [("__init__", kind.__init__)] if kind is client.Cluster else methods_to_check(kind)
+    lacking = [
+        f"{name}({each})"
+        for name, method in methods
+        for each in list(signature(method).parameters.values())[1:]
+        if each.kind is not Parameter.VAR_KEYWORD and rule_for(name, each.name, each.annotation) is None
+    ]
+    assert not lacking, "add these to client/arguments/table.py"
+    assert SECURITY.keys() <= SecuritySettings.__annotations__.keys()
