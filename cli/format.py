@@ -119,10 +119,10 @@ def new_cluster_id() -> str:
 def _users(texts: list[str]) -> list[MetadataRecord]:
     if not texts:
         return []
-    from barnabas.server.first_users import parse_first_user
+    from barnabas.server.first_users import parse_first_user, random_salt
 
     try:
-        return [parse_first_user(text, _new_uuid) for text in texts]
+        return [parse_first_user(text, random_salt) for text in texts]
     except ValueError as error:
         raise UsageError(f"--add-scram: {error}") from None
 

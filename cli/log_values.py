@@ -101,13 +101,14 @@ def _group_member(member: Any, shown: Fields) -> Fields:
 
 
 def _metadata(record: Record) -> Fields:
+    from barnabas.cli.metadata_secrets import without_secrets
     from barnabas.metadata.records import MetadataRecordError, decode_record
 
     try:
         found = decode_record(record.value or b"")
     except MetadataRecordError as error:
         return {**plain(record), "unreadable": str(error)}
-    return {"type": type(found).__name__.removesuffix("Record"), "value": readable(found)}
+    return {"type": type(found).__name__.removesuffix("Record"), "value": readable(without_secrets(found))}
 
 
 _READERS: Final[Mapping[str, Reader]] = {

@@ -14,6 +14,7 @@ from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.fitting import say
 from barnabas.cli.log_values import readable
 from barnabas.cli.metadata_files import MetadataFiles
+from barnabas.cli.metadata_secrets import shown_setting, without_secrets
 from barnabas.cli.options import noun
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import MetadataRecordError, ResourceType
@@ -45,12 +46,12 @@ def dump(
 ) -> None:
     """Print the records of the newest snapshot, and those after it in the log. The node may be running.
 
-    Exits with 1 if something is damaged. Records at the end of the log may not be committed.
+    Passwords and keys are left out. Exits with 1 if something is damaged. Records at the end of the log may not be committed.
     """
     files, file = MetadataFiles.find(path), None
     try:
         for place in files.records():
-            kind, value = type(place.record).__name__.removesuffix("Record"), readable(place.record)
+            kind, value = type(place.record).__name__.removesuffix("Record"), readable(without_secrets(place.record))
             if as_json:
                 facts = {"offset": place.offset, "epoch": place.epoch, "type": kind, "value": value}
                 typer.echo(json.dumps({"file": str(place.file), **facts}, ensure_ascii=False))
@@ -69,7 +70,7 @@ def dump(
 def backup(path: MetadataPath, file: Annotated[Path, typer.Argument(metavar="FILE", show_default=False)]) -> None:
     """Write the cluster's metadata to one file. PATH is the directory of a controller, which may be running.
 
-    Passwords and tokens in it are as secret as those in the directory.
+    Keep the file as secret as the directory: it has the keys of users, and passwords from `barnabas config alter`.
     """
     from barnabas.cli.metadata_backup import Backup
 
@@ -138,11 +139,12 @@ def described(image: MetadataImage) -> dict[str, Any]:
     configs: dict[str, dict[str, dict[str, str]]] = {}
     for (kind, name), values in sorted(image.configs.by_resource.items()):
         if kind != ResourceType.TOPIC:
-            configs.setdefault(ResourceType(kind).name.lower(), {})[name or "default"] = dict(sorted(values.items()))
+            shown = {setting: shown_setting(kind, setting, value) for setting, value in sorted(values.items())}
+            configs.setdefault(ResourceType(kind).name.lower(), {})[name or "default"] = shown
     cluster, other = image.cluster, dict[str, list[Any]]()
     for part in fields(image):
         for record in () if part.name in _SHOWN else getattr(image, part.name).records():
-            other.setdefault(type(record).__name__.removesuffix("Record"), []).append(readable(record))
+            other.setdefault(type(record).__name__.removesuffix("Record"), []).append(readable(without_secrets(record)))
     return {
         "offset": image.offset,
         "epoch": image.epoch,

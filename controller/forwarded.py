@@ -6,12 +6,15 @@ from barnabas.controller.context import RequestContext
 from barnabas.controller.controller import Controller, Decision
 from barnabas.controller.state import ControllerState
 from barnabas.controller.topics import described_configs
+from barnabas.metadata.answered import TOKEN_WITHOUT_PASSWORD, without_password
 from barnabas.metadata.records import NoOpRecord
+from barnabas.metadata.users import token_hmac
 from barnabas.protocol import codec
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages import response_class
+from barnabas.protocol.messages.create_delegation_token import CreateDelegationTokenResponse
 from barnabas.protocol.messages.create_topics import CreateTopicsResponse
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.replicated.runtime import Result
@@ -29,12 +32,18 @@ def handle_once(
     known = controller.image.answered.find(request_id)
     if known is not None and known.api_key == request.API_KEY:
         return Result([], _decoded(controller.state, known))
+    tokens = controller.state.config.tokens
+    is_for_token = request.API_KEY == ApiKey.CREATE_DELEGATION_TOKEN
+    if known is not None and known.api_key == TOKEN_WITHOUT_PASSWORD and is_for_token and tokens is not None:
+        token, _ = codec.decode(CreateDelegationTokenResponse, known.version, known.answer, 0)
+        token.hmac = token_hmac(tokens.secret, token.token_id)
+        return Result([], token)
     decision = controller.handle(request, context, next_offset)
     if not decision.records:
         return decision
     answer = _encoded(decision.reply, context.version)
     record = NoOpRecord(request_id=request_id, api_key=request.API_KEY, version=context.version, answer=answer)
-    return Result([*decision.records, record], decision.reply, atomic=decision.atomic)
+    return Result([*decision.records, without_password(record)], decision.reply, atomic=decision.atomic)
 
 
 def _decoded(state: ControllerState, known: NoOpRecord) -> ResponseMessage:

@@ -1,12 +1,17 @@
-"""AlterUserScramCredentials: sets and removes users' SCRAM credentials (KIP-554)."""
+"""AlterUserScramCredentials: sets and removes users' SCRAM credentials (KIP-554).
+
+A user who loses the last credential loses the delegation tokens too: those that the user owns, and those that the user
+requested for others and so has the password of.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final, TypeAlias
 
 from barnabas.controller.context import RequestContext
 from barnabas.controller.state import ControllerState
-from barnabas.metadata.records import MetadataRecord, RemoveUserScramCredentialRecord
+from barnabas.metadata.records import MetadataRecord, RemoveDelegationTokenRecord, RemoveUserScramCredentialRecord
 from barnabas.metadata.users import LEAST_ITERATIONS, MOST_ITERATIONS, SCRAM_MECHANISMS, credential_of
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.alter_user_scram_credentials import (
@@ -33,8 +38,9 @@ def handle_alter_user_scram_credentials(
                 outcomes[change.name] = error.with_traceback(None)
         elif not isinstance(outcomes[change.name], WireError):
             outcomes[change.name] = _TWICE
+    records = [outcome for outcome in outcomes.values() if not isinstance(outcome, WireError)]
     return Result(
-        [outcome for outcome in outcomes.values() if not isinstance(outcome, WireError)],
+        [*_tokens_of_removed(state, records), *records],
         AlterUserScramCredentialsResponse(
             results=[
                 AlterUserScramCredentialsResponse.AlterUserScramCredentialsResult(
@@ -49,6 +55,18 @@ def handle_alter_user_scram_credentials(
 
 
 _TWICE: Final = WireError(ErrorCode.DUPLICATE_RESOURCE, "A user credential cannot be altered twice in the same request")
+
+
+def _tokens_of_removed(state: ControllerState, records: list[MetadataRecord]) -> Iterator[MetadataRecord]:
+    users = state.image.users
+    removed = {
+        f"User:{record.name}"
+        for record in records
+        if isinstance(record, RemoveUserScramCredentialRecord) and len(users.of(record.name)) == 1
+    }
+    for token_id, token in sorted(users.tokens.items()) if removed else ():
+        if token.owner in removed or token.requester in removed:
+            yield RemoveDelegationTokenRecord(token_id=token_id)
 
 
 def _decide(state: ControllerState, change: Deletion | Upsertion) -> MetadataRecord:

@@ -4,19 +4,43 @@ If a broker gets no answer, because the connection broke or the controller stepp
 the request may have been carried out already, and a repeated CreateTopics, for example, would then fail on the topic
 that it created. So the request's id and answer are written together with its changes, and any later controller gives
 the same answer instead of deciding again. A broker tries for a minute at most, so only the latest answers are kept.
+
+The answer to CreateDelegationToken is kept without the token's password, which controllers can calculate again.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Final
 
 from barnabas.metadata.records import MetadataRecord, NoOpRecord
+from barnabas.protocol import codec
+from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.dataclass import dataclass
+from barnabas.protocol.errors import RemoteProtocolError
 
 MOST: Final = 1000
 MOST_BYTES: Final = 1 << 20
 """The limit for all answers together. The last one is always kept."""
+TOKEN_WITHOUT_PASSWORD: Final = -ApiKey.CREATE_DELEGATION_TOKEN
+"""The `api_key` of such an answer. A controller of an older release does not recognise it, and creates a second token.
+That is better than an answer with an empty password.
+"""
+
+
+def without_password(request: NoOpRecord) -> NoOpRecord:
+    """The record as it may be stored and shown. Logs of older releases have records with passwords."""
+    if request.api_key != ApiKey.CREATE_DELEGATION_TOKEN:
+        return request
+    from barnabas.protocol.messages.create_delegation_token import CreateDelegationTokenResponse  # rarely needed
+
+    try:
+        answer, _ = codec.decode(CreateDelegationTokenResponse, request.version, request.answer, 0)
+    except RemoteProtocolError:
+        return NoOpRecord(request_id=request.request_id)
+    answer.hmac = b""
+    return replace(request, api_key=TOKEN_WITHOUT_PASSWORD, answer=codec.encode(answer, request.version))
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +57,7 @@ class AnsweredImage:
 
     def then(self, request: NoOpRecord) -> AnsweredImage:
         """The image with one more answer. The oldest ones are dropped if there is no room."""
+        request = without_password(request)
         size, first = self.size + len(request.answer), 0
         for first, oldest in enumerate(self.requests):
             if len(self.requests) - first < MOST and size <= MOST_BYTES:

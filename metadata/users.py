@@ -1,6 +1,6 @@
 """Users, their SCRAM credentials and their delegation tokens in the cluster's image.
 
-The image holds no secrets, only the data needed to verify them.
+The image holds no passwords, only the data needed to verify them.
 """
 
 from __future__ import annotations
@@ -34,6 +34,9 @@ SCRAM_MECHANISMS: Final = {1: "SCRAM-SHA-256", 2: "SCRAM-SHA-512"}
 
 LEAST_ITERATIONS: Final = 4096
 MOST_ITERATIONS: Final = 16384
+SALT_BYTES: Final = 24
+OLD_SALT_BYTES: Final = 16
+"""The size of the salts that older releases gave to first users. Some of those were a hash of the password."""
 _HASHES: Final = {1: "sha256", 2: "sha512"}
 
 

@@ -11,11 +11,14 @@ from __future__ import annotations
 import binascii
 import hashlib
 import re
+import secrets
 from collections.abc import Callable, Mapping
 from typing import Final
 
 from barnabas.metadata.records import UserScramCredentialRecord
 from barnabas.metadata.users import (
+    OLD_SALT_BYTES,
+    SALT_BYTES,
     LEAST_ITERATIONS,
     MOST_ITERATIONS,
     SCRAM_MECHANISMS,
@@ -28,21 +31,29 @@ SETTING: Final = "barnabas.first.users"
 
 _ENTRY: Final = re.compile(r"(SCRAM-SHA-\d+)=\[(.*)\]")
 _BETWEEN: Final = re.compile(r"(?<=\])[\s,;]+(?=SCRAM-)")
-_SALT_BYTES: Final = 16
 _PAIR: Final = re.compile(r'\s*(name|password|iterations|salt|saltedpassword)=(?:"([^"]*)"|([^,"]*))\s*(?:,|$)')
 
 
-def configured_users(settings: Settings) -> list[UserScramCredentialRecord]:
-    """The users in the setting. All controllers derive the same salts, because they must start with the same state."""
-    text = settings.optional_str(SETTING) or ""
-    users: list[UserScramCredentialRecord] = []
-    for entry in filter(None, _BETWEEN.split(text.strip())):
-        salt = hashlib.sha256(f"salt {entry}".encode()).digest()[:_SALT_BYTES]
-        try:
-            users.append(parse_first_user(entry, lambda salt=salt: salt))  # type: ignore[misc]  # mypy infers no default
-        except ValueError as error:
-            raise SettingsError([f"{settings.place(SETTING)}: {SETTING}: {error}"]) from None
-    return users
+def random_salt() -> bytes:
+    """A node sends the salt to anyone who names the user, so it must say nothing about the password."""
+    return secrets.token_bytes(SALT_BYTES)
+
+
+def configured_users(settings: Settings, new_salt: Callable[[], bytes] = random_salt) -> list[UserScramCredentialRecord]:
+    """The users in the setting. Each controller draws other salts, and those of the first leader count."""
+    try:
+        return [parse_first_user(entry, new_salt) for entry in _entries(settings.optional_str(SETTING) or "")]
+    except ValueError as error:
+        raise SettingsError([f"{settings.place(SETTING)}: {SETTING}: {error}"]) from None
+
+
+def revealing_salts(text: str) -> set[bytes]:
+    """The salts that older releases derived from this text of the setting, passwords included."""
+    return {hashlib.sha256(f"salt {entry}".encode()).digest()[:OLD_SALT_BYTES] for entry in _entries(text)}
+
+
+def _entries(text: str) -> list[str]:
+    return [entry for entry in _BETWEEN.split(text.strip()) if entry]
 
 
 def parse_first_user(text: str, new_salt: Callable[[], bytes]) -> UserScramCredentialRecord:

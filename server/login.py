@@ -107,6 +107,10 @@ class Logins:
         owner = Principal(name, kind, token_authenticated=True)
         return TokenLogin(credential, owner, token.expiry_timestamp_ms / 1000)
 
+    def was_removed(self, user: Principal, mechanism: str) -> bool:
+        """Whether a user who logged in with a SCRAM password has none any more."""
+        return mechanism in SCRAM and not user.token_authenticated and not self._users().of(user.name)
+
     def lifetime(self, mechanism: str, expires: float | None, now: float) -> float | None:
         """The seconds for which a login is valid (None: no limit). `expires` is when the credentials expire."""
         most = self._lifetimes[mechanism]
@@ -180,6 +184,8 @@ class Login:
             raise RemoteProtocolError(f"{api} before the login")
         if now >= self._valid_until:
             raise RemoteProtocolError(f"{api} after the login expired (connections.max.reauth.ms)")
+        if api == "CreateDelegationToken" and self.logins.was_removed(self._user, self._mechanism):
+            raise RemoteProtocolError(f"{api} after the user was removed")  # the token would outlive the connection
 
     def choose(self, mechanism: str, *, bare: bool) -> ErrorCode:
         """The client names a mechanism. It may do so again to renew its login."""

@@ -16,7 +16,7 @@ from barnabas.cli.secure.access import CLIENT_FILE, MECHANISM, ClientAccess
 from barnabas.cli.secure.certificates import Authority, write_secret
 from barnabas.cli.secure.local import new_password
 from barnabas.cli.secure.protection import AUTHORITY_FILE, BROKERS, CLIENTS, CONTROLLERS, NODE_FILE, protection
-from barnabas.metadata.users import LEAST_ITERATIONS
+from barnabas.metadata.users import LEAST_ITERATIONS, SALT_BYTES
 from barnabas.net.addresses import host_port_text, parse_host_port
 from barnabas.protocol.dataclass import dataclass
 
@@ -26,7 +26,6 @@ _HTTP_OFFSET: Final = 200
 _PORTS: Final = 3
 _HIGHEST_PORT: Final = 65535
 _COPIES: Final = 3
-_SALT_BYTES: Final = 16
 _HOST: Final = re.compile(r"[\w.:-]+")
 _NAME: Final = re.compile(r"[\w.@-]+")
 
@@ -141,7 +140,7 @@ def _node(host: Host, hosts: Sequence[Host], data_directory: str) -> dict[str, s
 
 def _first_user(name: str, password: str) -> str:
     """The password itself is not in the nodes' files."""
-    salt = os.urandom(_SALT_BYTES)
+    salt = os.urandom(SALT_BYTES)
     key = hashlib.pbkdf2_hmac("sha512", password.encode(), salt, LEAST_ITERATIONS)
     salted, salt_text = (base64.b64encode(part).decode() for part in (key, salt))
     return f'{MECHANISM}=[name={name},iterations={LEAST_ITERATIONS},salt="{salt_text}",saltedpassword="{salted}"]'

@@ -4,7 +4,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import secrets
 from collections.abc import Sequence
 from dataclasses import replace
@@ -15,12 +14,11 @@ from barnabas.cli.secure.access import CLIENT_FILE, ClientAccess
 from barnabas.cli.secure.certificates import Authority, write_secret
 from barnabas.cli.secure.protection import AUTHORITY_FILE, FIRST_USER, NODE_FILE, protection
 from barnabas.metadata.records import MetadataRecord
-from barnabas.metadata.users import LEAST_ITERATIONS, SCRAM_MECHANISMS, credential_of, salted
+from barnabas.metadata.users import LEAST_ITERATIONS, SALT_BYTES, SCRAM_MECHANISMS, credential_of, salted
 
 _PASSWORD_FILE: Final = "admin.password"
 _HOST_NAMES: Final = ("localhost", "127.0.0.1", "::1")
 _PASSWORD_BYTES: Final = 18
-_SALT_BYTES: Final = 16
 
 
 class LocalSecurity:
@@ -43,11 +41,9 @@ class LocalSecurity:
         return protection(self._directory, role, FIRST_USER)
 
     def first_user(self) -> Sequence[MetadataRecord]:
-        """The user's credentials for all mechanisms. They are always the same, because all controllers must begin with
-        the same state.
-        """
+        """The user's credentials for all mechanisms."""
         password = _password(self._directory)
-        salt = hashlib.sha256(f"salt {password}".encode()).digest()[:_SALT_BYTES]
+        salt = secrets.token_bytes(SALT_BYTES)
         return [
             credential_of(FIRST_USER, kind, salt, salted(kind, password, salt, LEAST_ITERATIONS), LEAST_ITERATIONS)
             for kind in SCRAM_MECHANISMS

@@ -82,6 +82,6 @@ def test_several_in_a_setting() -> None:
     text = "SCRAM-SHA-256=[name=a,password=x], SCRAM-SHA-512=[name=b,password=y]; SCRAM-SHA-256=[name=c,password=z]"
     users = configured_users(Settings.of({SETTING: text}))
     assert [(user.name, user.mechanism) for user in users] == [("a", 1), ("b", 2), ("c", 1)]
-    assert users == configured_users(Settings.of({SETTING: text}))  # all controllers begin with the same
+    assert len({user.salt for user in users + configured_users(Settings.of({SETTING: text}))}) == 6
     with pytest.raises(SettingsError, match=r"barnabas.first.users: user d needs a password"):
         configured_users(Settings.of({SETTING: "SCRAM-SHA-256=[name=d]"}))
