@@ -319,7 +319,9 @@ class Assembly:
             replicas=self.replicas,
             moves=self.moves,
             forwarder=forwarder,
-            topic_creation=AutoTopicCreation(forwarder, self._nursery.start_soon, self._settings, self.cache),
+            topic_creation=AutoTopicCreation(
+                forwarder, self._nursery.start_soon, self._settings, self.cache, self.audit
+            ),
             groups=self.groups,
             late_requests=LateRequests(self.groups),
             transactions=self.transactions,

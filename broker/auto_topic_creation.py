@@ -8,7 +8,7 @@ topic, because their retry backoff would take longer. They do not wait if the cr
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import trio
 
@@ -23,6 +23,9 @@ from barnabas.protocol.messages.create_topics import CreateTopicsRequest, Create
 from barnabas.server.logging import get_logger
 from barnabas.server.settings import Settings
 
+if TYPE_CHECKING:
+    from barnabas.server.audit import AuditLog
+
 log = get_logger(__name__)
 
 _WAIT_SECONDS: Final = 1.0
@@ -32,8 +35,14 @@ class AutoTopicCreation:
     """See the module. `spawn` runs an async function in the background."""
 
     def __init__(
-        self, forwarder: Forwarder, spawn: Callable[..., None], settings: Settings, cache: MetadataCache
+        self,
+        forwarder: Forwarder,
+        spawn: Callable[..., None],
+        settings: Settings,
+        cache: MetadataCache,
+        audit: AuditLog | None = None,
     ) -> None:
+        self._audit = audit
         self._forwarder = forwarder
         self._spawn = spawn
         self._cache = cache
@@ -75,6 +84,7 @@ class AutoTopicCreation:
         topics = [self._creatable(name) for name in creation.names]
         message = CreateTopicsRequest(topics=topics, timeout_ms=self._timeout_ms)
         creation.refused.update(creation.names)  # until the answer says otherwise
+        response = None
         try:
             response = await self._forwarder.forward(origin, message, CreateTopicsRequest.VERSIONS[1])
             assert isinstance(response, CreateTopicsResponse)
@@ -82,6 +92,8 @@ class AutoTopicCreation:
         except ControllerUnavailable as error:
             log.warning("topics could not be created on demand", topics=creation.names, reason=str(error))
         finally:
+            if self._audit is not None and origin is not self._own_origin:  # the controller logs the broker's own
+                self._audit.created_on_demand(str(origin.principal), origin.host, origin.client_id, message, response)
             for name in creation.names:
                 del self._under_way[name]
             creation.answered.set()

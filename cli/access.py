@@ -58,8 +58,8 @@ class Access:
     bootstrap: str = DEFAULT_BOOTSTRAP
     timeout: float = DEFAULT_TIMEOUT
     client_id: str = DEFAULT_CLIENT_ID
-    security: SecuritySettings = field(default_factory=_none)
-    registry: Mapping[str, str] = field(default_factory=dict)
+    security: SecuritySettings = field(default_factory=_none, repr=False)
+    registry: Mapping[str, str] = field(default_factory=dict, repr=False)
     """The settings for clients of a schema registry, under their own names."""
 
 
@@ -70,8 +70,8 @@ class Settings:
     bootstrap: str | None = None
     timeout: float | None = None
     client_id: str | None = None
-    security: SecuritySettings | None = None
-    registry: Mapping[str, str] | None = None
+    security: SecuritySettings | None = field(default=None, repr=False)
+    registry: Mapping[str, str] | None = field(default=None, repr=False)
 
     def over(self, other: Settings) -> Settings:
         """These settings, with the missing ones taken from `other`."""

@@ -46,7 +46,7 @@ def dump(
 ) -> None:
     """Print the records of the newest snapshot, and those after it in the log. The node may be running.
 
-    Passwords and keys are left out. Exits with 1 if something is damaged. Records at the end of the log may not be committed.
+    Exits with 1 if something is damaged. Records at the end of the log may not be committed. Secrets are left out.
     """
     files, file = MetadataFiles.find(path), None
     try:

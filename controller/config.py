@@ -55,4 +55,4 @@ class ControllerConfig:
     """None: there are no delegation tokens."""
     checks_acls: bool = False
     """Whether `authorizer.class.name` is set. Without it, ACLs cannot be created."""
-    static_configs: Mapping[str, str] = field(default_factory=dict)
+    static_configs: Mapping[str, str] = field(default_factory=dict, repr=False)

@@ -3,27 +3,35 @@
     {"time": "2027-01-31T12:00:00.000Z", "node": 1, "event": "refused", "user": "User:shop", "host": "10.0.0.5",
      "client": "till-7", "request": "Produce", "operation": "write", "resource": "topic", "name": "orders"}
     {..., "event": "act", "user": "User:ops", ..., "request": "DeleteTopics",
-     "asked": {"topics": [{"name": "orders"}]}, "errors": []}
+     "asked": {"topics": [{"name": "orders"}]}, "answer": {"responses": [{"name": "orders"}]}, "errors": []}
 
-Values of settings and passwords are left out.
+Values of settings, passwords and the texts of errors are left out. An act that is too long for one record of a topic
+takes several lines, with `part` and `parts`.
 """
 
 from __future__ import annotations
 
+import hmac
 import json
-from collections.abc import Iterator
+import math
+import re
+from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime
 from enum import IntEnum
 from typing import TYPE_CHECKING, Any, Final
 
+from barnabas.metadata.users import token_hmac
 from barnabas.net.addresses import host_of
 from barnabas.protocol.acls import AclOperation, AclPattern, AclPermission, AclResource, text_of
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.error_replies import errors_of
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import Struct
+from barnabas.protocol.types import ZERO_UUID, uuid_text
+from barnabas.server.provided_values import hidden
 
 if TYPE_CHECKING:
+    from barnabas.metadata.image import MetadataImage
     from barnabas.server.connection import Connection
     from barnabas.server.dispatch import Request
     from barnabas.server.rights import Action
@@ -42,6 +50,9 @@ ACTS: Final = frozenset(
         ApiKey.INCREMENTAL_ALTER_CONFIGS,
         ApiKey.UPDATE_FEATURES,
         ApiKey.UNREGISTER_BROKER,
+        ApiKey.UNREGISTER_CONTROLLER,
+        ApiKey.ADD_RAFT_VOTER,
+        ApiKey.REMOVE_RAFT_VOTER,
         ApiKey.ALTER_USER_SCRAM_CREDENTIALS,
         ApiKey.CREATE_ACLS,
         ApiKey.DELETE_ACLS,
@@ -55,13 +66,28 @@ ACTS: Final = frozenset(
 )
 """The APIs that change the cluster, and not only the client's own records or offsets."""
 
-_MOST_CHARACTERS: Final = 8192
-"""The maximum length of the `asked` field."""
-_HIDDEN: Final = frozenset({"value", "timeout_ms"})
+_BROKER: Final = re.compile(r"broker-\d+-.+")
+SOMETIMES_ACTS: Final[Mapping[ApiKey, Callable[[Request[Any]], bool]]] = {
+    ApiKey.LEAVE_GROUP: lambda request: any(
+        not each.member_id or "admin" in (each.reason or "") for each in request.body.members
+    ),
+    ApiKey.WRITE_TXN_MARKERS: lambda request: not _BROKER.fullmatch(request.header.client_id or ""),
+}
+"""The APIs that both programs and administrators use, and how to tell that an administrator removes members from a
+group or aborts a transaction.
+"""
+
+MOST_CHARACTERS: Final = 400_000
+"""The length above which an act is split. Topics take records of a megabyte by default."""
+_LONGEST_TEXT: Final = 1 << 15
+_HIDDEN: Final = frozenset({"error_message", "timeout_ms", "throttle_time_ms"})
+_NAMES: Final = ("resource_name", "entity_name")
+"""An empty text in these fields stands for the default of all brokers or all clients."""
 _ACL_WORDS: Final[dict[str, type[IntEnum]]] = {
     "resource_type": AclResource,
     "resource_type_filter": AclResource,
     "resource_pattern_type": AclPattern,
+    "pattern_type": AclPattern,
     "pattern_type_filter": AclPattern,
     "operation": AclOperation,
     "permission_type": AclPermission,
@@ -83,24 +109,61 @@ def login_refusal(connection: Connection, refused: LoginRefused) -> dict[str, An
         "host": host_of(connection.peer),
         "client": connection.software,
         "request": "SaslAuthenticate",
-        "reason": refused.detail,
+        "reason": hidden(refused.detail),
     }
 
 
-def act(request: Request[Any], answer: Any) -> dict[str, Any]:
-    """The event for a change or attempted change to the cluster. `errors` lists the errors in the answer."""
-    words = _ACL_WORDS if request.body.API_KEY in (ApiKey.CREATE_ACLS, ApiKey.DELETE_ACLS) else {}
-    asked: Any = _contents(request.body, words)
-    if len(json.dumps(asked)) > _MOST_CHARACTERS:
-        asked = {name: f"{len(value)} of them" for name, value in asked.items() if isinstance(value, list)}
+def act(request: Request[Any], answer: Any, names: Mapping[bytes, str] | None = None) -> dict[str, Any]:
+    """The event for a change or attempted change to the cluster. `errors` lists the errors in the answer.
+
+    Without an answer, the change may or may not have happened. `names` is from `names_for`.
+    """
+    return _act(_sender(request), request.body, answer, names or {})
+
+
+def creation_on_demand(user: str, host: str, client: str | None, body: Any, answer: Any) -> dict[str, Any]:
+    """The event for topics that the broker creates because a client asked about them."""
+    return _act({"user": user, "host": host, "client": client, "request": "CreateTopics"}, body, answer, {})
+
+
+def _act(sender: dict[str, Any], body: Any, answer: Any, names: Mapping[bytes, str]) -> dict[str, Any]:
+    words = _ACL_WORDS if body.API_KEY in (ApiKey.CREATE_ACLS, ApiKey.DELETE_ACLS) else {}
+    event = {"event": "act", **sender, "asked": _contents(body, words, names)}
+    if answer is None:
+        return {**event, "answer": None, "errors": []}
     errors = sorted({ErrorCode.of(code).name for code in errors_of(answer) if code})
-    return {"event": "act", **_sender(request), "asked": asked, "errors": errors}
+    return {**event, "answer": _contents(answer, words, names), "errors": errors}
+
+
+def names_for(body: Any, image: MetadataImage, token_secret: str | None) -> dict[bytes, str]:
+    """The names of what a request identifies by bytes: topics by their ids, and tokens by their passwords."""
+    if body.API_KEY == ApiKey.DELETE_TOPICS:
+        topics = (image.topics.by_id.get(bytes(topic.topic_id)) for topic in body.topics)
+        return {topic.id: topic.name for topic in topics if topic is not None}
+    if body.API_KEY in (ApiKey.RENEW_DELEGATION_TOKEN, ApiKey.EXPIRE_DELEGATION_TOKEN) and token_secret is not None:
+        for token_id in image.users.tokens:
+            if hmac.compare_digest(token_hmac(token_secret, token_id), bytes(body.hmac)):
+                return {bytes(body.hmac): token_id}
+    return {}
+
+
+def parts_of(event: dict[str, Any], most: int = MOST_CHARACTERS) -> list[dict[str, Any]]:
+    """An act as one event, or as several that each have a part of its `asked` or of its `answer`."""
+    if _size(event) <= most:
+        return [event]
+    empty = {**event, "asked": {}, "answer": event["answer"] and {}}
+    parts = [
+        {**empty, name: piece} for name in ("asked", "answer") if event[name] for piece in _pieces(event[name], most)
+    ]
+    return [{**part, "part": number, "parts": len(parts)} for number, part in enumerate(parts, start=1)]
 
 
 def line(fields: dict[str, Any], node: int, now_ms: int) -> bytes:
     """The line of an event at this time."""
     time = datetime.fromtimestamp(now_ms / 1000, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
-    return json.dumps({"time": time, "node": node, **fields}, ensure_ascii=False).encode() + b"\n"
+    return (
+        json.dumps({"time": time, "node": node, **fields}, ensure_ascii=False).encode(errors="backslashreplace") + b"\n"
+    )
 
 
 def _sender(request: Request[Any]) -> dict[str, Any]:
@@ -112,19 +175,63 @@ def _sender(request: Request[Any]) -> dict[str, Any]:
     }
 
 
-def _contents(struct: Struct, words: dict[str, type[IntEnum]]) -> dict[str, Any]:
-    return dict(_fields(struct, words))
-
-
-def _fields(struct: Struct, words: dict[str, type[IntEnum]]) -> Iterator[tuple[str, Any]]:
+def _contents(struct: Struct, words: Mapping[str, type[IntEnum]], names: Mapping[bytes, str]) -> dict[str, Any]:
     """The fields that have a value. Bytes may be secrets."""
-    for name, *_ in struct.FIELDS:
+    found: dict[str, Any] = {}
+    for name, kind, *_ in struct.FIELDS:
         value = getattr(struct, name)
+        if name in _HIDDEN or value is None or value is False or (name == "value" and kind != "float64"):
+            continue  # a float is a quota, not a secret
         if name in words:
-            yield name, text_of(words[name](value))
-        elif isinstance(value, Struct):
-            yield name, _contents(value, words)
-        elif isinstance(value, list) and value and not isinstance(value[0], bytes | memoryview):
-            yield name, [_contents(item, words) if isinstance(item, Struct) else item for item in value]
-        elif value and (isinstance(value, float) or (isinstance(value, str | int) and name not in _HIDDEN)):
-            yield name, value  # a float is a quota, not a secret
+            found[name] = text_of(words[name](value))
+        elif name.endswith("error_code"):
+            if value:
+                found[name.removesuffix("_code")] = ErrorCode.of(value).name
+        elif kind == "uuid":
+            if value != ZERO_UUID:
+                found[name] = uuid_text(value)
+            if bytes(value) in names:
+                found["name"] = names[bytes(value)]
+        elif isinstance(value, bytes | bytearray | memoryview):
+            if name == "hmac" and bytes(value) in names:
+                found["token_id"] = names[bytes(value)]
+        elif isinstance(value, list | tuple):
+            is_described = name == "configs" and "CreateTopicsResponse" in type(struct).__qualname__
+            if value and kind != "[]bytes" and not is_described:
+                found[name] = [_shown(item, words, names) for item in value]
+        elif value != "" or name in _NAMES:
+            found[name] = _shown(value, words, names)
+    return found
+
+
+def _shown(value: Any, words: Mapping[str, type[IntEnum]], names: Mapping[bytes, str]) -> Any:
+    if isinstance(value, Struct):
+        return _contents(value, words, names)
+    if isinstance(value, str):
+        return value[:_LONGEST_TEXT]
+    if isinstance(value, bytes):
+        return uuid_text(value)
+    return str(value) if isinstance(value, float) and not math.isfinite(value) else value
+
+
+def _pieces(fields: dict[str, Any], most: int) -> Iterator[dict[str, Any]]:
+    """Each piece has the plain fields, such as a name, and a stretch of one list."""
+    lists = {name: value for name, value in fields.items() if isinstance(value, list)}
+    plain = {name: value for name, value in fields.items() if name not in lists}
+    if not lists:
+        yield fields
+    for name, items in lists.items():
+        stretch: list[Any] = []
+        size = 0
+        for item in items:
+            for piece in _pieces(item, most) if isinstance(item, dict) and _size(item) > most else (item,):
+                if stretch and size + _size(piece) > most:
+                    yield {**plain, name: stretch}
+                    stretch, size = [], 0
+                stretch.append(piece)
+                size += _size(piece) + len(", ")
+        yield {**plain, name: stretch}
+
+
+def _size(value: Any) -> int:
+    return len(json.dumps(value))

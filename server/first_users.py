@@ -17,10 +17,10 @@ from typing import Final
 
 from barnabas.metadata.records import UserScramCredentialRecord
 from barnabas.metadata.users import (
-    OLD_SALT_BYTES,
-    SALT_BYTES,
     LEAST_ITERATIONS,
     MOST_ITERATIONS,
+    OLD_SALT_BYTES,
+    SALT_BYTES,
     SCRAM_MECHANISMS,
     credential_of,
     salted,
@@ -39,7 +39,9 @@ def random_salt() -> bytes:
     return secrets.token_bytes(SALT_BYTES)
 
 
-def configured_users(settings: Settings, new_salt: Callable[[], bytes] = random_salt) -> list[UserScramCredentialRecord]:
+def configured_users(
+    settings: Settings, new_salt: Callable[[], bytes] = random_salt
+) -> list[UserScramCredentialRecord]:
     """The users in the setting. Each controller draws other salts, and those of the first leader count."""
     try:
         return [parse_first_user(entry, new_salt) for entry in _entries(settings.optional_str(SETTING) or "")]

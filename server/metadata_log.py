@@ -39,6 +39,7 @@ from barnabas.raft.trimming import SegmentSize
 from barnabas.raft.voters import VoterHistory, VoterSet
 from barnabas.server.committed_note import CommittedNote, parse_note
 from barnabas.server.failure import NodeFailure
+from barnabas.server.logging import get_logger
 from barnabas.server.snapshot_files import SnapshotFiles
 from barnabas.storage.checkpoint import PARTITION_METADATA, format_partition_metadata
 from barnabas.storage.config import LogConfig
@@ -142,6 +143,8 @@ class MetadataLog:
                 f"`barnabas metadata restore` did not end, so {disk.directory} has no {METADATA_FOLDER}: run it again"
             )
             raise NodeFailure(text)
+        if failures := disk.keep_private():
+            get_logger(__name__).warning("other users may be able to read credentials", files=failures)
         snapshots = SnapshotFiles(disk, METADATA_FOLDER)
         try:
             first = disk.read_file(_path(checkpoint_name(FIRST)))

@@ -24,14 +24,16 @@ async def bind_pages(
 ) -> HttpServer | None:
     """The server of these pages (`node_pages`), bound to its address. Run its `serve`. None if there is no address.
 
-    `others` returns the handlers for other requests, by path prefix.
+    `others` returns the handlers for other requests, by path prefix. They need the password, if there is one.
     """
     address = http_address(settings)
     if address is None:
         return None
+    from barnabas.server.control_password import behind_password
     from barnabas.server.http import HttpServer
     from barnabas.server.node_pages import node_pages, route, show
 
-    http = HttpServer(network, address, route(others(), show(node_pages(metrics, missing, status))))
+    controls = behind_password(others(), settings)
+    http = HttpServer(network, address, route(controls, show(node_pages(metrics, missing, status))))
     await http.bind()
     return http

@@ -148,6 +148,10 @@ class Disk(Protocol):
         """Replace the file atomically: write a temporary file, sync, rename, sync the folder. Syncs only if `sync`."""
         ...
 
+    def keep_private(self) -> list[str]:
+        """Close the existing files of the metadata log to other users. Returns the reasons where this fails."""
+        ...
+
     def sync(self) -> None:
         """Make everything written so far durable at once. This is cheaper than thousands of fdatasyncs."""
         ...

@@ -7,12 +7,13 @@ import fcntl
 import os
 import shutil
 from collections.abc import Callable, Sequence
-from functools import wraps
+from functools import partial, wraps
 from operator import itemgetter
 from typing import ClassVar, Final, NoReturn, ParamSpec, TypeVar
 
 from barnabas.storage import cached_reads
 from barnabas.storage.disk import NO_DESCRIPTOR, SHORTAGES, Buffer, DirectoryLocked, Entry, StorageError
+from barnabas.storage.private_files import close_to_others, mode_of
 from barnabas.storage.spare_descriptors import keep_spares, spares_given_up
 
 P = ParamSpec("P")
@@ -153,7 +154,7 @@ class RealDisk:
     def open(self, path: str, *, create: bool = False) -> RealFile:
         flags = os.O_RDWR | os.O_CLOEXEC | (os.O_CREAT if create else 0)
         try:
-            return self._file(self, path, os.open(self._root + path, flags, 0o644))
+            return self._file(self, path, os.open(self._root + path, flags, mode_of(path, 0o644)))
         except OSError as error:
             self._fail(path, error)
 
@@ -190,7 +191,7 @@ class RealDisk:
 
     def make_directory(self, path: str) -> None:
         try:
-            os.makedirs(self._root + path, mode=0o755, exist_ok=True)
+            os.makedirs(self._root + path, mode=mode_of(path, 0o755), exist_ok=True)
         except OSError as error:
             self._fail(path, error)
 
@@ -247,7 +248,7 @@ class RealDisk:
     def write_file(self, path: str, data: Buffer, *, sync: bool = True) -> None:
         beside = f"{self._root}{path}.tmp"
         try:
-            with open(beside, "wb", buffering=0) as file:
+            with open(beside, "wb", buffering=0, opener=partial(os.open, mode=mode_of(path, 0o666))) as file:
                 view = memoryview(data)
                 while view:
                     view = view[file.write(view) :]
@@ -258,6 +259,9 @@ class RealDisk:
             self._fail(path, error)
         if sync:
             self.fsync_directory(os.path.dirname(path))
+
+    def keep_private(self) -> list[str]:
+        return close_to_others(self.directory)
 
     def sync(self) -> None:
         os.sync()

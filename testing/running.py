@@ -265,8 +265,9 @@ class Kafka:
         """Send a control action to one broker, or to all."""
         if broker is not None and not 0 < broker <= len(self._controls):
             raise ClusterError(f"there is no broker {broker}, only 1 to {len(self._controls)}")
+        brokers = self._controls if broker is None else [self._controls[broker - 1]]
         try:
-            order(self._controls if broker is None else [self._controls[broker - 1]], action, **given)
+            order(brokers, action, password=None if self.access is None else self.access.password, **given)
         except OrderRefused as error:
             raise ClusterError(str(error)) from None
 

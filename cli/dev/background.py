@@ -19,6 +19,8 @@ def run_on(command: list[str], log: Path) -> int:
 
     Its output goes to `log`, and the first lines are shown here too.
     """
+    log.unlink(missing_ok=True)
+    log.touch(mode=0o600)  # a secure cluster prints its password
     with log.open("w", encoding="utf-8") as output:
         process = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True

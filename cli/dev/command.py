@@ -18,6 +18,7 @@ from barnabas.cli.dev.orders import OrderRefused, order
 from barnabas.cli.dev.probe import probe_statuses
 from barnabas.cli.fitting import say
 from barnabas.cli.habits import Verb
+from barnabas.cli.secure.protection import PASSWORD_FILE
 
 if TYPE_CHECKING:
     from barnabas.client import Admin as AsyncAdmin
@@ -207,14 +208,16 @@ def _order(action: str, directory: Path, broker: int | None = None, **given: Any
         running = {node["id"]: node["http"] for node in nodes_of(directory) if node["role"] == "broker" and node["pid"]}
         if broker is not None and broker not in running:
             raise control.ControlError(f"no broker {broker} runs, only {', '.join(map(str, running)) or 'none'}")
-        order(running.values() if broker is None else [running[broker]], action, **given)
+        file = directory / SECURITY_FOLDER / PASSWORD_FILE
+        password = file.read_text(encoding="ascii") if cluster_of(directory)["secure"] else None
+        order(running.values() if broker is None else [running[broker]], action, password=password, **given)
 
 
 @contextmanager
 def _errors_of(action: str) -> Iterator[None]:
     try:
         yield
-    except (OrderRefused, control.ControlError) as error:
+    except (OrderRefused, control.ControlError, OSError) as error:
         say(f"barnabas dev {action}: {error}", err=True)
         raise typer.Exit(1) from None
 

@@ -16,7 +16,7 @@ from dataclasses import field
 from pathlib import Path
 from typing import Literal
 
-from barnabas.cli.secure.protection import AUTHORITY_FILE, FIRST_USER, client_listeners, protection
+from barnabas.cli.secure.protection import AUTHORITY_FILE, client_listeners, local_protection
 from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.types import parse_uuid, uuid_text
 
@@ -225,7 +225,7 @@ class Layout:
     def _protection(self, node: NodeSpec) -> dict[str, str]:
         if not self.secure:
             return {"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT"}
-        return protection(self.security_directory, node.role, FIRST_USER)
+        return local_protection(self.security_directory, node.role)
 
     def write_properties(self) -> None:
         """Write every node's configuration file. The files are rewritten at each start."""

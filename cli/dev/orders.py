@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 from collections.abc import Iterable
 from http.client import HTTPConnection
@@ -14,13 +15,15 @@ class OrderRefused(Exception):
     """A broker did not carry out the order. The text says why."""
 
 
-def order(brokers: Iterable[str], action: str, **given: Any) -> None:
-    """Give an order to the brokers with these HTTP addresses."""
+def order(brokers: Iterable[str], action: str, *, password: str | None = None, **given: Any) -> None:
+    """Give an order to the brokers with these HTTP addresses. Those of a secure cluster need the password."""
+    headers = {"Content-Type": "application/json"}
+    if password is not None:
+        headers["Authorization"] = f"Basic {base64.b64encode(f'admin:{password}'.encode()).decode()}"
     for address in brokers:
         host, _, port = address.rpartition(":")
         connection = HTTPConnection(host, int(port), timeout=_SECONDS)
         try:
-            headers = {"Content-Type": "application/json"}
             connection.request("POST", f"/test/{action}", json.dumps(given), headers=headers)
             answer = connection.getresponse()
             text = answer.read().decode()

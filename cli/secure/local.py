@@ -12,11 +12,10 @@ from typing import Final
 
 from barnabas.cli.secure.access import CLIENT_FILE, ClientAccess
 from barnabas.cli.secure.certificates import Authority, write_secret
-from barnabas.cli.secure.protection import AUTHORITY_FILE, FIRST_USER, NODE_FILE, protection
+from barnabas.cli.secure.protection import AUTHORITY_FILE, FIRST_USER, NODE_FILE, PASSWORD_FILE, local_protection
 from barnabas.metadata.records import MetadataRecord
 from barnabas.metadata.users import LEAST_ITERATIONS, SALT_BYTES, SCRAM_MECHANISMS, credential_of, salted
 
-_PASSWORD_FILE: Final = "admin.password"
 _HOST_NAMES: Final = ("localhost", "127.0.0.1", "::1")
 _PASSWORD_BYTES: Final = 18
 
@@ -32,13 +31,13 @@ class LocalSecurity:
         has_authority = (directory / AUTHORITY_FILE).exists()
         authority = Authority(directory) if has_authority else Authority.create(directory)
         write_secret(directory / NODE_FILE, authority.issue(_HOST_NAMES))
-        if not (directory / _PASSWORD_FILE).exists():
-            write_secret(directory / _PASSWORD_FILE, new_password())
+        if not (directory / PASSWORD_FILE).exists():
+            write_secret(directory / PASSWORD_FILE, new_password())
         self._directory: Final = directory
 
     def node_settings(self, role: str) -> dict[str, str]:
-        """See `protection`."""
-        return protection(self._directory, role, FIRST_USER)
+        """See `local_protection`."""
+        return local_protection(self._directory, role)
 
     def first_user(self) -> Sequence[MetadataRecord]:
         """The user's credentials for all mechanisms."""
@@ -67,4 +66,4 @@ def new_password() -> str:
 
 
 def _password(directory: Path) -> str:
-    return (directory / _PASSWORD_FILE).read_text(encoding="ascii")
+    return (directory / PASSWORD_FILE).read_text(encoding="ascii")

@@ -18,11 +18,18 @@ NODES: Final = "nodes"
 FIRST_USER: Final = "admin"
 AUTHORITY_FILE: Final = "authority.pem"
 NODE_FILE: Final = "node.pem"
+PASSWORD_FILE: Final = "admin.password"
 
 
 def client_listeners(address: str, *, secure: bool) -> str:
     """The `listeners` of a broker on this machine, with one for clients at this address."""
     return f"{CLIENTS}://{address},{BROKERS}://127.0.0.1:0" if secure else f"PLAINTEXT://{address}"
+
+
+def local_protection(directory: Path, role: str) -> dict[str, str]:
+    """Like `protection`, for a cluster on this machine. Its test controls need the first user's password."""
+    controls = {"barnabas.test.controls.password.file": str(directory / PASSWORD_FILE)} if "broker" in role else {}
+    return protection(directory, role, FIRST_USER) | controls
 
 
 def protection(directory: Path, role: str, user: str) -> dict[str, str]:

@@ -143,6 +143,7 @@ async def remove_members(
 ) -> dict[str, BrokerError | None]:
     """Remove members from a group, by member id or by instance id (KIP-345, KIP-800)."""
     new = LeaveGroupRequest
+    reason = reason or "member was removed by an admin"  # as Java says; the audit log looks for it
     wanted = [new.MemberIdentity(member_id=member, reason=reason) for member in members]
     wanted += [new.MemberIdentity(group_instance_id=instance, reason=reason) for instance in instances]
     message = new(group_id=group, members=wanted)

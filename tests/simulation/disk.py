@@ -336,6 +336,9 @@ class SimulatedDisk:
     def exists(self, path: str) -> bool:
         return self._find(path) is not None
 
+    def keep_private(self) -> list[str]:
+        return []
+
     def make_directory(self, path: str) -> None:
         if path and not self.exists(path) and self.may_change(path, grows=True):
             self.make_directory(path.rpartition("/")[0])

@@ -7,15 +7,25 @@ from typing import Any
 
 import pytest
 
+from barnabas.cli.log_values import readable
+from barnabas.cli.metadata import described
+from barnabas.cli.metadata_secrets import without_secrets
 from barnabas.client.sasl import Credentials
 from barnabas.controller.config import TokenConfig
+from barnabas.controller.context import RequestContext
+from barnabas.controller.forwarded import handle_once
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE
-from barnabas.metadata.users import token_hmac
-from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.metadata.records import ConfigRecord, NoOpRecord, encode_record
+from barnabas.metadata.users import salted, token_hmac
+from barnabas.protocol import codec
+from barnabas.protocol.api_keys import ApiKey
+from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
+from barnabas.protocol.messages.alter_user_scram_credentials import AlterUserScramCredentialsRequest as AlterUsers
 from barnabas.protocol.messages.create_delegation_token import CreateDelegationTokenRequest as Create
 from barnabas.protocol.messages.expire_delegation_token import ExpireDelegationTokenRequest as Expire
 from barnabas.protocol.messages.renew_delegation_token import RenewDelegationTokenRequest as Renew
+from barnabas.server.dispatch import API_NAMES
 from barnabas.server.login import Logins
 from barnabas.server.principal import ANONYMOUS, Principal
 from barnabas.server.sasl import LoginRefused
@@ -113,3 +123,72 @@ def test_a_program_logs_in_as_the_owner(cluster: ControllerHarness, mechanism: A
     ):
         with pytest.raises(LoginRefused, match="invalid credentials"):
             wrong()
+
+
+def forward(cluster: ControllerHarness, version: int = 3) -> Any:
+    context = RequestContext(version, cluster.now, principal=ALICE)
+    return cluster._submit(
+        lambda: handle_once(cluster.controller, b"1" * 16, Create(), context, len(cluster.log.records))
+    )
+
+
+@pytest.mark.parametrize("version", [1, 2, 3])
+def test_the_password_is_not_stored_and_a_resent_request_gets_it(cluster: ControllerHarness, version: int) -> None:
+    made = forward(cluster, version)
+    assert len(made.hmac) == 64
+    assert not any(made.hmac in encode_record(record) for record in cluster.image.records())
+    stored = handle_once(cluster.controller, b"2" * 16, Create(), RequestContext(3, cluster.now, principal=ALICE), 99)
+    assert not any(stored.reply.hmac in encode_record(record) for record in stored.records)
+    assert codec.encode(forward(cluster, version), version) == codec.encode(made, version)
+    assert len(cluster.image.users.tokens) == 1
+
+
+def test_secrets_in_a_log_reach_no_snapshot_or_dump(cluster: ControllerHarness) -> None:
+    made = create(cluster)
+    old = NoOpRecord(request_id=b"1" * 16, api_key=38, version=3, answer=codec.encode(made, 3))
+    setting = ConfigRecord(resource_type=4, resource_name="1", name="listener.name.a.ssl.key.password", value="hunter2")
+    delta = MetadataDelta(EMPTY_IMAGE)
+    for record in (old, setting):
+        delta.replay(record)
+    image = delta.apply(1, 1)
+    assert not any(made.hmac in encode_record(record) for record in image.records())
+    assert made.hmac not in base64.b64decode(readable(without_secrets(old))["answer"])
+    assert "hunter2" not in f"{described(image)} {readable(without_secrets(setting))}"
+
+
+def set_password(cluster: ControllerHarness, name: str, mechanism: int) -> None:
+    key = salted(mechanism, "password", b"salt", 4096)
+    new = AlterUsers.ScramCredentialUpsertion(
+        name=name, mechanism=mechanism, iterations=4096, salt=b"salt", salted_password=key
+    )
+    cluster.request(AlterUsers(upsertions=[new]))
+
+
+def remove_password(cluster: ControllerHarness, name: str, mechanism: int) -> None:
+    cluster.request(AlterUsers(deletions=[AlterUsers.ScramCredentialDeletion(name=name, mechanism=mechanism)]))
+
+
+def test_a_removed_user_loses_the_tokens(cluster: ControllerHarness) -> None:
+    set_password(cluster, "alice", 1)
+    set_password(cluster, "alice", 2)
+    create(cluster)
+    create(cluster, ALICE, owner_principal_name="carol")
+    create(cluster, CAROL, owner_principal_name="alice")
+    carols = create(cluster, CAROL)
+    remove_password(cluster, "alice", 1)
+    set_password(cluster, "alice", 2)
+    assert len(cluster.image.users.tokens) == 4
+    remove_password(cluster, "alice", 2)
+    assert [*cluster.image.users.tokens] == [carols.token_id]
+
+
+def test_a_removed_user_who_is_still_connected_gets_no_new_token(cluster: ControllerHarness) -> None:
+    set_password(cluster, "alice", 1)
+    settings = Settings.of({"sasl.enabled.mechanisms": "SCRAM-SHA-256"})
+    login = Logins(settings, "A", lambda: cluster.image.users).begin()
+    login._user, login._mechanism = ALICE, "SCRAM-SHA-256"
+    name = API_NAMES[ApiKey.CREATE_DELEGATION_TOKEN]
+    login.check(name, 0.0)
+    remove_password(cluster, "alice", 1)
+    with pytest.raises(RemoteProtocolError, match="after the user was removed"):
+        login.check(name, 0.0)

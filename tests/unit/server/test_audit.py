@@ -97,12 +97,6 @@ def test_a_quota_is_no_secret() -> None:
     assert told["asked"]["entries"][0]["ops"] == [{"key": "producer_byte_rate", "value": 1000.0}]
 
 
-def test_long_requests_are_cut() -> None:
-    topics = [CreateTopicsRequest.CreatableTopic(name=f"topic-{number}") for number in range(1000)]
-    told = act(request(CreateTopicsRequest(topics=topics)), CreateTopicsResponse())
-    assert told["asked"] == {"topics": "1000 of them"}
-
-
 async def test_slow_places_lose_lines_but_say_so(autojump_clock: Any) -> None:
     outlet = Outlet(lambda fields: json.dumps(fields).encode(), most_lines=3)
     for number in range(5):

@@ -169,6 +169,9 @@ class MemoryDisk:
     def exists(self, path: str) -> bool:
         return path in self.names or path in self.folders
 
+    def keep_private(self) -> list[str]:
+        return []
+
     def make_directory(self, path: str) -> None:
         if path not in self.folders:
             self.check(path)

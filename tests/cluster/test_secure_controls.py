@@ -1,0 +1,16 @@
+"""The test controls of a secure cluster need the first user's password."""
+
+from __future__ import annotations
+
+import pytest
+
+from barnabas.cli.dev.orders import OrderRefused, order
+from barnabas.testing import kafka
+
+
+def test_the_controls_need_the_password():
+    with kafka(secure=True) as running:
+        for password in (None, "", "wrong"):
+            with pytest.raises(OrderRefused, match="the password is missing or wrong"):
+                order(running._controls, "heal", password=password)
+        running.heal()
