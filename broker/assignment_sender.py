@@ -71,10 +71,10 @@ class AssignmentSender:
             {directory.directory_id for directory in directories},
             lambda topic, index: logs.get(topic, index) is not None,
         )
+        states = (self._image().topics.partition(*key) for key in emptied)
+        if lost := sum(state is not None and not state.blank for state in states):
+            log.warning("replicas were lost with their disk, including records that only they had", replicas=lost)
         if emptied:
-            log.warning(
-                "replicas were lost with their disk, including records that only they had", replicas=len(emptied)
-            )
             await self.report_emptied(emptied)
 
     async def report_emptied(self, partitions: Iterable[PartitionKey]) -> None:

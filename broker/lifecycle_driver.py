@@ -25,9 +25,11 @@ from barnabas.server.links import connect_node
 from barnabas.server.logging import get_logger
 
 if TYPE_CHECKING:
+    from barnabas.broker.first_records import FirstRecords
     from barnabas.metadata.cluster import BrokerRegistration
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
+    from barnabas.metadata.topics import PartitionKey
     from barnabas.net.transport import Network
     from barnabas.server.endpoints import ListenerAddress
 
@@ -94,6 +96,7 @@ class LifecycleDriver:
         self._metadata_offset = metadata_offset
         self._cordoned = cordoned
         self._load = load
+        self._written: Callable[[], Sequence[PartitionKey]] = tuple
         self._load_from = NOTHING_WANTED
         """The part of that report that the controller wants next."""
         self._request_timeout = request_timeout
@@ -144,6 +147,15 @@ class LifecycleDriver:
         self.core.stay_fenced(stays, trio.current_time())
         self._wake()
 
+    def report(self, first_records: FirstRecords) -> None:
+        """From now on, report the first records of blank partitions at once."""
+        self._written = first_records.written
+        first_records.on_written = self._beat_soon
+
+    def _beat_soon(self) -> None:
+        self.core.beat_soon(trio.current_time())
+        self._wake()
+
     def log_dir_failed(self, directory_id: bytes) -> None:
         """A log directory has gone offline."""
         self.core.log_dir_failed(directory_id, trio.current_time())
@@ -181,8 +193,7 @@ class LifecycleDriver:
         if has_caught_up or any(
             broker is not None and broker.in_controlled_shutdown for broker in delta.cluster.brokers.values()
         ):
-            core.beat_soon(trio.current_time())
-            self._wake()
+            self._beat_soon()
 
     def is_replaced(self, registration: BrokerRegistration | None) -> bool:
         """Whether the metadata shows that another process has taken this broker's id. If so, this process stops.
@@ -272,6 +283,7 @@ class LifecycleDriver:
             offline_log_dirs=beat.offline_log_dirs,
             cordoned_log_dirs=self._cordoned() if knows_cordoned else None,
             load=None if self._load_from == NOTHING_WANTED else self._load(self._load_from),
+            written=[Heartbeat.Written(topic_id=topic, partition_index=index) for topic, index in self._written()],
         )
 
     def _handle_beat(self, answer: object) -> None:

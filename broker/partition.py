@@ -63,6 +63,7 @@ class Partition:
         "_brokers",
         "_discard",
         "_end_watchers",
+        "_held",
         "_high_watermark_watchers",
         "_lag_max",
         "_waiting",
@@ -133,6 +134,8 @@ class Partition:
         self._waiting: deque[AwaitedOffset] = deque()
         self._waiting_for_sync: deque[AwaitedOffset] = deque()
         self._waiting_for_starts: deque[AwaitedOffset] = deque()
+        self._held: list[tuple[AwaitedOffset, int]] | None = None
+        """Parts of produces with their acks, while no acknowledgement may be sent (`first_records.py`)."""
         self._end_watchers: dict[Watcher, None] = {}
         self._high_watermark_watchers: dict[Watcher, None] = {}
 
@@ -330,7 +333,7 @@ class Partition:
     def acknowledges(self, offset: int, acks: int) -> bool:
         """Whether a produce with these acks may be acknowledged now, if its batch ends before `offset`."""
         role = self.leader
-        if role is None:
+        if role is None or self._held is not None:
             return False
         return offset <= (role.high_watermark if acks == ACKS_ALL else role.acked_end_offset)
 
@@ -343,10 +346,27 @@ class Partition:
 
     def await_acknowledgement(self, part: AwaitedOffset, acks: int) -> None:
         """Complete this part of a produce once its offset is acknowledged, or never will be."""
+        if self._held is not None:
+            self._held.append((part, acks))
+            return
         waiting = self._waiting if acks == ACKS_ALL else self._waiting_for_sync
         while waiting and waiting[0].settled:
             waiting.popleft()
         waiting.append(part)
+
+    def hold_acknowledgements(self) -> None:
+        """Acknowledge no new record until `release_acknowledgements` is called."""
+        self._held = self._held or []
+
+    def release_acknowledgements(self) -> None:
+        """Send the acknowledgements that are due."""
+        held, self._held = self._held or [], None
+        for part, acks in held:
+            if not self.acknowledges(part.offset, acks):
+                self.await_acknowledgement(part, acks)
+        for part, acks in held:  # a reply may lead to the next append, which must queue up behind these
+            if self.acknowledges(part.offset, acks):
+                part.settle(self.error_after_append() if acks == ACKS_ALL else ErrorCode.NONE)
 
     def synced(self, offset: int, now: float) -> None:
         """The log is durable up to `offset`."""
@@ -365,6 +385,8 @@ class Partition:
             waiting.popleft().settle(ErrorCode.NONE)
 
     def _settle_all(self, error: ErrorCode) -> None:
+        while self._held:
+            self._held.pop(0)[0].settle(error)
         for waiting in (self._waiting, self._waiting_for_sync, self._waiting_for_starts):
             while waiting:
                 waiting.popleft().settle(error)

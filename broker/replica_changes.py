@@ -64,7 +64,7 @@ class ReplicaChanges:
             self._recheck_isr_for_returned_brokers()
         self._manager.log_starts.recheck()
         for state in (*local.leaders, *local.followers):
-            self._name_directory(state)
+            self._report(state)
 
     # Roles
 
@@ -199,13 +199,14 @@ class ReplicaChanges:
             self._lead(now)
         else:
             self._follow(now)
-        self._name_directory(now)
+        self._report(now)
 
-    def _name_directory(self, state: PartitionImage) -> None:
-        """Report the replica's directory to the controller, if the metadata names another one."""
+    def _report(self, state: PartitionImage) -> None:
+        """Tell the controller what the metadata lacks: the replica's directory, or that it has records."""
         manager = self._manager
         partition = manager.by_id.get(state.topic_id, {}).get(state.index)
         if partition is not None and not partition.error:
+            manager.first_records.heed(partition, is_blank=state.blank)
             held = manager.logs.directory_of(partition.log).directory_id
             if state.directory(self._broker_id) != held:
                 manager.directory_assignments.assign(state.key, held)

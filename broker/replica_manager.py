@@ -23,6 +23,7 @@ from barnabas.broker.background import Background
 from barnabas.broker.certain_ends import CertainEnds
 from barnabas.broker.disk_space import DiskSpace
 from barnabas.broker.fetch_session import FetchSessionCache, TopicKey
+from barnabas.broker.first_records import FirstRecords
 from barnabas.broker.isr import IsrChange
 from barnabas.broker.log_flusher import LogFlusher
 from barnabas.broker.log_starts import LogStarts
@@ -147,6 +148,7 @@ class ReplicaManager:
         (`restored_metadata.py`).
         """
         self.certain_ends: Final = CertainEnds(config.broker_id)
+        self.first_records: Final = FirstRecords(self.call_later)
         self._directory_failed = directory_failed
         self._produces = TimedPurgatory(timers, clock)
         self._fetches = TimedPurgatory(timers, clock)

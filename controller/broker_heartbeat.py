@@ -15,10 +15,11 @@ from collections.abc import Callable, Iterator
 
 from barnabas.controller.brokers import begin_shutdown, fence, unfence
 from barnabas.controller.context import RequestContext
-from barnabas.controller.directories import directories_failed
+from barnabas.controller.directories import directories_failed, first_records_written
 from barnabas.controller.state import ControllerState
 from barnabas.metadata.cluster import BrokerRegistration
 from barnabas.metadata.records import BrokerRegistrationChangeRecord, MetadataRecord
+from barnabas.metadata.topics import PartitionKey
 from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
 from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest
 from barnabas.replicated.runtime import Result
@@ -58,7 +59,9 @@ def handle_broker_heartbeat(
         should_shut_down=fenced and request.want_shut_down,
         load_from=NOTHING_WANTED if broker.fenced else state.loads.heard(broker.id, _load(request), context.now),
     )
-    return Result(records, response, atomic=False, is_committed=is_committed)
+    waits = bool(records) or not is_committed
+    records += first_records_written(state, broker.id, _written(state, request))
+    return Result(records, response, atomic=False, is_committed=is_committed, waits=waits)
 
 
 def _wanted(
@@ -75,6 +78,18 @@ def _wanted(
     if broker.id in state.image.topics.led:
         return begin_shutdown
     return fence if not broker.in_controlled_shutdown or state.heartbeats.may_stop(broker.id) else None
+
+
+def _written(state: ControllerState, request: BrokerHeartbeatRequest) -> list[PartitionKey]:
+    """The partitions that may have records. A broker of an older release does not say, so all of its partitions may."""
+    broker_id = request.broker_id
+    if isinstance(request, Heartbeat) and request.written is not None:
+        state.older_brokers.discard(broker_id)
+        return [(each.topic_id, each.partition_index) for each in request.written]
+    if broker_id in state.older_brokers:
+        return []
+    state.older_brokers.add(broker_id)
+    return [partition.key for partition in state.image.topics.hosted_by(broker_id) if partition.blank]
 
 
 def _load(request: BrokerHeartbeatRequest) -> Heartbeat.LoadPart | None:

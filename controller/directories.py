@@ -11,11 +11,13 @@ A broker reports the directory of a replica (AssignReplicasToDirs) if the metada
 - A disk may come back with its data, or a new one may replace it. Only the broker can tell. Before it creates a missing
   log again, it reports `DIRECTORY_LOST`, and from then on the replica cannot be elected. So an empty replica is never
   mistaken for one with committed records.
+- A blank partition has no records to lose, so its replica may be elected even on a new disk. It stops being blank when
+  a broker reports its first record (`broker/first_records.py`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from barnabas.controller.context import RequestContext
@@ -93,12 +95,23 @@ class _Assigned:
                 partition,
                 rules_for(state, partition, without=broker_id),
                 placed=_placed(partition, broker_id, DIRECTORY_LOST),
-                emptied=broker_id,
+                unclean_shutdown=broker_id,
+                emptied=None if partition.blank else broker_id,
             )
         if not self._broker.has_directory(directory_id):
             return _without_directory(state, partition, broker_id)
         placed = _placed(partition, broker_id, directory_id)
         return change_partition(partition, rules_for(state, placed), placed=placed)
+
+
+def first_records_written(
+    state: ControllerState, broker_id: int, written: Iterable[PartitionKey]
+) -> Iterator[PartitionChangeRecord]:
+    """The broker's replicas of these partitions have records."""
+    for key in dict.fromkeys(written):
+        partition = state.image.topics.partition(*key)
+        if partition is not None and partition.blank and broker_id in partition.replicas:
+            yield PartitionChangeRecord(partition_id=partition.index, topic_id=partition.topic_id, blank=False)
 
 
 def directories_failed(

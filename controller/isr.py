@@ -139,6 +139,7 @@ def _claimed(partition: PartitionImage, broker_id: int, leader_epoch: int) -> Pa
         isr=(broker_id,),
         elr=(),
         last_known_elr=(),
+        blank=False,
         emptied=tuple(each for each in partition.emptied if each != broker_id),
         leader_recovery_state=LeaderRecoveryState.RECOVERED,
     )

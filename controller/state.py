@@ -51,6 +51,7 @@ class ControllerState:
         "loads",
         "new_uuid",
         "next_offset",
+        "older_brokers",
         "random",
     )
 
@@ -63,6 +64,8 @@ class ControllerState:
         """For answers that do not have to wait until `image` is committed."""
         self.heartbeats = Heartbeats(config.session_timeout, config.reconnect_grace)
         self.loads = BrokerLoads(None if config.balancer is None else config.balancer.interval)
+        self.older_brokers: set[int] = set()
+        """The brokers whose release does not report the first records of blank partitions."""
         self.first_epoch = 0
         """The quorum's epoch in which the metadata log begins."""
         self.next_offset = 0

@@ -218,7 +218,10 @@ def active_members(state: ControllerState, replicas: Iterable[int]) -> tuple[int
 def partition_record(
     state: ControllerState, topic_id: bytes, index: int, replicas: tuple[int, ...], isr: tuple[int, ...]
 ) -> PartitionRecord:
-    """The record of a new partition. Its first active replica leads."""
+    """The record of a new partition. Its first active replica leads.
+
+    It is marked as blank only if it depends on a single disk, because the mark costs a record when it is removed.
+    """
     brokers = state.image.cluster.brokers
     return PartitionRecord(
         partition_id=index,
@@ -228,6 +231,7 @@ def partition_record(
         leader=isr[0],
         leader_epoch=0,
         partition_epoch=0,
+        blank=len(isr) == 1 and state.older_brokers.isdisjoint(replicas) and state.image.features.is_upgraded,
         directories=tuple(
             brokers[broker_id].default_directory if broker_id in brokers else DIRECTORY_MIGRATING
             for broker_id in replicas

@@ -137,11 +137,12 @@ class TopicRecord:
 class PartitionRecord:
     """The whole state of a partition.
 
-    `directories` holds one directory id for each of `replicas`, in the same order. Kafka does not have the last four
+    `directories` holds one directory id for each of `replicas`, in the same order. Kafka does not have the last five
     fields. `emptied` are the replicas that restarted from scratch on another disk and have not been in sync since.
     `removed` are the brokers that lost their replica in a reassignment, so that they delete its log even if they were
     down at the time. `balancer_rate` is nonzero during a reassignment that the balancer began: each broker may copy
     this many bytes per second for it. `cancelled` means that an operator cancelled the last reassignment.
+    `blank` means that the partition began with one replica in sync, and that no broker has reported a record in it.
     """
 
     TYPE: ClassVar[int] = 3
@@ -163,6 +164,7 @@ class PartitionRecord:
     removed: tuple[int, ...] = ()
     balancer_rate: int = 0
     cancelled: bool = False
+    blank: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -202,6 +204,7 @@ class PartitionChangeRecord:
     removed: tuple[int, ...] | None = None
     balancer_rate: int | None = None
     cancelled: bool | None = None
+    blank: bool | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

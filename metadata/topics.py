@@ -58,6 +58,8 @@ class PartitionImage:
     """Bytes per second that each broker may copy for a reassignment that the balancer began; otherwise 0."""
     cancelled: bool = False
     """Whether an operator cancelled the last reassignment."""
+    blank: bool = False
+    """Whether it is known that the partition has never had a record."""
     number: int = field(compare=False)
 
     @classmethod
@@ -81,6 +83,7 @@ class PartitionImage:
             removed=record.removed,
             balancer_rate=record.balancer_rate,
             cancelled=record.cancelled,
+            blank=record.blank,
             number=number,
         )
 
@@ -104,6 +107,7 @@ class PartitionImage:
             removed=self.removed,
             balancer_rate=self.balancer_rate,
             cancelled=self.cancelled,
+            blank=self.blank,
         )
 
     def merge(self, change: PartitionChangeRecord) -> PartitionImage:
@@ -131,6 +135,7 @@ class PartitionImage:
             removed=_changed(change.removed, self.removed),
             balancer_rate=_changed(change.balancer_rate, self.balancer_rate),
             cancelled=_changed(change.cancelled, self.cancelled),
+            blank=_changed(change.blank, self.blank),
             number=self.number,
         )
 

@@ -6,6 +6,8 @@ broker may lead 10,000 partitions, so it sends them in parts, one with each hear
     answer     load_from=0        load_from=1000       load_from=-1: no more for now
     heartbeat          partitions 0-999     partitions 1000-1420, complete
 
+A heartbeat also names the blank partitions that have got their first record (`broker/first_records.py`).
+
 These are tagged fields with numbers far above those that Apache Kafka gives out. A node that does not know them skips
 them: an older broker sends no load, and an older controller never asks for it.
 """
@@ -38,12 +40,13 @@ class HeartbeatAnswer(BrokerHeartbeatResponse):
 
 
 class Heartbeat(BrokerHeartbeatRequest):
-    """See the module. `load` is None if the controller did not ask for it."""
+    """See the module. `load` is None if the controller did not ask for it. `written` is None from older brokers."""
 
-    __slots__ = ("load",)
+    __slots__ = ("load", "written")
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         *BrokerHeartbeatRequest.FIELDS,
         ("load", "LoadPart", _ALL, _ALL, _ALL, _FIRST_TAG, None, True, True),
+        ("written", "[]Written", _ALL, _ALL, _ALL, _FIRST_TAG + 1, None, True, True),
     )
     ANSWER: ClassVar[type[ResponseMessage] | None] = HeartbeatAnswer
 
@@ -97,6 +100,20 @@ class Heartbeat(BrokerHeartbeatRequest):
             self.capacity = capacity
             self.topics = list(topics)
 
-    def __init__(self, *, load: LoadPart | None = None, **fields: Any) -> None:
+    class Written(Struct):
+        """A partition that has records, although the metadata says that it is blank."""
+
+        __slots__ = ("partition_index", "topic_id")
+        FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
+            ("topic_id", "uuid", _ALL, None, None, -1, bytes(16), False, True),
+            ("partition_index", "int32", _ALL, None, None, -1, 0, False, True),
+        )
+
+        def __init__(self, *, topic_id: bytes = bytes(16), partition_index: int = 0) -> None:
+            self.topic_id = topic_id
+            self.partition_index = partition_index
+
+    def __init__(self, *, load: LoadPart | None = None, written: list[Written] | None = None, **fields: Any) -> None:
         super().__init__(**fields)
+        self.written = written
         self.load = load

@@ -39,13 +39,15 @@ class Result(Generic[R, T]):
     """A decision: the records that carry it out, and the reply to give once they are committed.
 
     `atomic`: all records are in one batch. Otherwise each record makes sense by itself. `is_committed`: a reply without
-    records depends only on committed state, so it need not wait.
+    records depends only on committed state, so it need not wait. `waits` is False if the reply says nothing about the
+    records either, so that it is given at once.
     """
 
     records: Sequence[R]
     reply: T
     atomic: bool = True
     is_committed: bool = False
+    waits: bool = True
 
 
 class Machine(Protocol[R_contra]):
@@ -162,7 +164,7 @@ class Runtime(Generic[R]):
                 self.resign(error)
                 done(error)
                 return
-        if self._replayed > self._committed and (append is not None or not result.is_committed):
+        if result.waits and self._replayed > self._committed and (append is not None or not result.is_committed):
             self._waiting.append((self._replayed, done, result.reply))
         else:
             done(result.reply)

@@ -996,6 +996,7 @@ def run(buf, p, end):
     m.offline_log_dirs = []
     m.cordoned_log_dirs = None
     m.load = None
+    m.written = None
     m.broker_id, m.broker_epoch, m.current_metadata_offset, m.want_fence, m.want_shut_down, t1 = unpack_from_i_q_q_t_t_B(buf, p)
     p += 23
     if t1:
@@ -1086,6 +1087,25 @@ def run(buf, p, end):
                     p += 1
                     if t27:
                         p = skip_tags(buf, p - 1, end)
+            elif k2 == 10001:
+                n28 = buf[p]
+                p += 1
+                if n28 > 127:
+                    n28, p = uvarint(buf, p - 1)
+                if n28 <= 0:
+                    m.written = None
+                else:
+                    n28 -= 1
+                    if n28 * 21 > end - p:
+                        raise Invalid(f'{n28} elements announced, {end - p} bytes left')
+                    m.written = a29 = []
+                    for i30 in range(n28):
+                        e31 = s32 = new(C15)
+                        s32.topic_id, s32.partition_index, t33 = unpack_from_16s_i_B(buf, p)
+                        p += 21
+                        if t33:
+                            p = skip_tags(buf, p - 1, end)
+                        a29.append(e31)
             else:
                 p = q4
             if p != q4:
@@ -1093,84 +1113,106 @@ def run(buf, p, end):
     return m, p
 
 
-FIRST_CODECS['decode Heartbeat v2'] = run.__code__, {'C5': '', 'C9': 'LoadPart', 'C11': 'TopicLoad', 'C13': 'PartitionLoad'}
+FIRST_CODECS['decode Heartbeat v2'] = run.__code__, {'C5': '', 'C9': 'LoadPart', 'C11': 'TopicLoad', 'C13': 'PartitionLoad', 'C15': 'Written'}
 
 def run(m, out, parts):
     out += pack_i_q_q_t_t(m.broker_id, m.broker_epoch, m.current_metadata_offset, m.want_fence, m.want_shut_down)
     t1 = (m.offline_log_dirs is None or len(m.offline_log_dirs) != 0)
     t2 = m.cordoned_log_dirs is not None
     t3 = m.load is not None
-    if t1 or t2 or t3:
-        out += uvarint(t1 + t2 + t3)
+    t4 = m.written is not None
+    if t1 or t2 or t3 or t4:
+        out += uvarint(t1 + t2 + t3 + t4)
         if t1:
-            o4 = bytearray()
-            a5 = m.offline_log_dirs
-            n6 = len(a5)
-            if n6 < 127:
-                o4.append(n6 + 1)
+            o5 = bytearray()
+            a6 = m.offline_log_dirs
+            n7 = len(a6)
+            if n7 < 127:
+                o5.append(n7 + 1)
             else:
-                o4 += uvarint(n6 + 1)
-            for e7 in a5:
-                u8 = e7
-                if len(u8) != 16:
-                    raise ValueError(f'uuid of {len(u8)} bytes')
-                o4 += pack_16s(u8)
+                o5 += uvarint(n7 + 1)
+            for e8 in a6:
+                u9 = e8
+                if len(u9) != 16:
+                    raise ValueError(f'uuid of {len(u9)} bytes')
+                o5 += pack_16s(u9)
             out += uvarint(0)
-            out += uvarint(len(o4))
-            out += o4
+            out += uvarint(len(o5))
+            out += o5
         if t2:
-            o9 = bytearray()
-            a10 = m.cordoned_log_dirs
-            if a10 is None:
-                n11 = -1
-                a10 = ()
+            o10 = bytearray()
+            a11 = m.cordoned_log_dirs
+            if a11 is None:
+                n12 = -1
+                a11 = ()
             else:
-                n11 = len(a10)
-            if n11 < 127:
-                o9.append(n11 + 1)
+                n12 = len(a11)
+            if n12 < 127:
+                o10.append(n12 + 1)
             else:
-                o9 += uvarint(n11 + 1)
-            for e12 in a10:
-                u13 = e12
-                if len(u13) != 16:
-                    raise ValueError(f'uuid of {len(u13)} bytes')
-                o9 += pack_16s(u13)
+                o10 += uvarint(n12 + 1)
+            for e13 in a11:
+                u14 = e13
+                if len(u14) != 16:
+                    raise ValueError(f'uuid of {len(u14)} bytes')
+                o10 += pack_16s(u14)
             out += uvarint(1)
-            out += uvarint(len(o9))
-            out += o9
+            out += uvarint(len(o10))
+            out += o10
         if t3:
-            o14 = bytearray()
+            o15 = bytearray()
             if m.load is None:
-                o14.append(0)
+                o15.append(0)
             else:
-                s15 = m.load
-                a16 = s15.topics
-                n17 = len(a16)
-                o14 += pack_b_i_i_q(1, s15.start, s15.total, s15.capacity)
-                if n17 < 127:
-                    o14.append(n17 + 1)
+                s16 = m.load
+                a17 = s16.topics
+                n18 = len(a17)
+                o15 += pack_b_i_i_q(1, s16.start, s16.total, s16.capacity)
+                if n18 < 127:
+                    o15.append(n18 + 1)
                 else:
-                    o14 += uvarint(n17 + 1)
-                for e18 in a16:
-                    s19 = e18
-                    u20 = s19.topic_id
-                    if len(u20) != 16:
-                        raise ValueError(f'uuid of {len(u20)} bytes')
-                    a21 = s19.partitions
-                    n22 = len(a21)
-                    o14 += pack_16s(u20)
-                    if n22 < 127:
-                        o14.append(n22 + 1)
+                    o15 += uvarint(n18 + 1)
+                for e19 in a17:
+                    s20 = e19
+                    u21 = s20.topic_id
+                    if len(u21) != 16:
+                        raise ValueError(f'uuid of {len(u21)} bytes')
+                    a22 = s20.partitions
+                    n23 = len(a22)
+                    o15 += pack_16s(u21)
+                    if n23 < 127:
+                        o15.append(n23 + 1)
                     else:
-                        o14 += uvarint(n22 + 1)
-                    for e23 in a21:
-                        s24 = e23
-                        o14 += pack_i_q_q_x(s24.partition_index, s24.size, s24.rate)
-                    o14 += pack_x()
-                o14 += pack_x()
+                        o15 += uvarint(n23 + 1)
+                    for e24 in a22:
+                        s25 = e24
+                        o15 += pack_i_q_q_x(s25.partition_index, s25.size, s25.rate)
+                    o15 += pack_x()
+                o15 += pack_x()
             out += uvarint(10000)
-            out += uvarint(len(o14))
-            out += o14
+            out += uvarint(len(o15))
+            out += o15
+        if t4:
+            o26 = bytearray()
+            a27 = m.written
+            if a27 is None:
+                n28 = -1
+                a27 = ()
+            else:
+                n28 = len(a27)
+            if n28 < 127:
+                o26.append(n28 + 1)
+            else:
+                o26 += uvarint(n28 + 1)
+            for e29 in a27:
+                s30 = e29
+                u31 = s30.topic_id
+                if len(u31) != 16:
+                    raise ValueError(f'uuid of {len(u31)} bytes')
+                o26 += pack_16s_i_x(u31, s30.partition_index)
+            out += uvarint(10001)
+            out += uvarint(len(o26))
+            out += o26
     else:
         out.append(0)
     if out:

@@ -207,6 +207,7 @@ def test_field_numbers_never_change() -> None:
             "removed",
             "balancer_rate",
             "cancelled",
+            "blank",
         ],
         "PartitionChangeRecord": [
             "partition_id",
@@ -224,6 +225,7 @@ def test_field_numbers_never_change() -> None:
             "removed",
             "balancer_rate",
             "cancelled",
+            "blank",
         ],
         "Endpoint": ["name", "host", "port", "security_protocol"],
     }

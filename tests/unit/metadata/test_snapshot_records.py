@@ -193,6 +193,7 @@ def test_a_partition_record_names_its_whole_state() -> None:
         emptied=(2,),
         removed=(4,),
         balancer_rate=9,
+        blank=True,
         cancelled=True,
     )
     image = replay(EMPTY_IMAGE, [TopicRecord(name="t", topic_id=uuid(1)), whole])
