@@ -8,6 +8,7 @@ The setting `barnabas.first.users` has the same, for nodes that are formatted wi
 
 from __future__ import annotations
 
+import base64
 import binascii
 import hashlib
 import re
@@ -22,12 +23,16 @@ from barnabas.metadata.users import (
     OLD_SALT_BYTES,
     SALT_BYTES,
     SCRAM_MECHANISMS,
+    UsersImage,
     credential_of,
     salted,
 )
 from barnabas.server.settings import Settings, SettingsError
 
 SETTING: Final = "barnabas.first.users"
+REVEALING: Final = "barnabas.users.with.revealing.salt"
+OLD: Final = "barnabas.users.with.old.salt"
+"""The names under which DescribeConfigs lists such users for `barnabas doctor`, if there are any."""
 
 _ENTRY: Final = re.compile(r"(SCRAM-SHA-\d+)=\[(.*)\]")
 _BETWEEN: Final = re.compile(r"(?<=\])[\s,;]+(?=SCRAM-)")
@@ -49,9 +54,17 @@ def configured_users(
         raise SettingsError([f"{settings.place(SETTING)}: {SETTING}: {error}"]) from None
 
 
-def revealing_salts(text: str) -> set[bytes]:
-    """The salts that older releases derived from this text of the setting, passwords included."""
-    return {hashlib.sha256(f"salt {entry}".encode()).digest()[:OLD_SALT_BYTES] for entry in _entries(text)}
+def doubtful_salts(users: UsersImage, text: str) -> dict[str, list[str]]:
+    """The users whose salts are a hash of their passwords, under REVEALING, and those whose salts may be, under OLD.
+
+    Older releases made such salts from the setting. `text` is its value on this node, which may not have it any more.
+    """
+    derived = {hashlib.sha256(f"salt {entry}".encode()).digest()[:OLD_SALT_BYTES] for entry in _entries(text)}
+    found: dict[str, set[str]] = {}
+    for user in users.credentials.values():
+        if len(user.salt) == OLD_SALT_BYTES and base64.b64encode(user.salt).decode() not in text:
+            found.setdefault(REVEALING if user.salt in derived else OLD, set()).add(user.name)
+    return {kind: sorted(names) for kind, names in sorted(found.items())}
 
 
 def _entries(text: str) -> list[str]:

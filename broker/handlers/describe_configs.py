@@ -32,12 +32,16 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResponse
 from barnabas.server.definitions import value_text
 from barnabas.server.dispatch import Handler, Request
+from barnabas.server.first_users import SETTING as FIRST_USERS
+from barnabas.server.first_users import doubtful_salts
 from barnabas.server.logging import can_change_levels, levels
 from barnabas.server.unusable_settings import explain
 
 _Entry = DescribeConfigsResponse.DescribeConfigsResourceResult
 
 DYNAMIC_BROKER_LOGGER_CONFIG: Final = 6
+_MOST_CHARACTERS: Final = 8000
+"""Even in UTF-8, this fits into a text of the protocol."""
 _TEXTS: Final = ("STRING", "LIST", "CLASS")
 _PUBLISHED: Final = ("advertised.listeners", "controller.quorum.bootstrap.servers", "controller.quorum.voters")
 """Addresses that clients get anyway, from Metadata and DescribeQuorum."""
@@ -175,7 +179,11 @@ class DescribeConfigsHandler:
                 ErrorCode.INVALID_REQUEST,
                 f"Unexpected broker id, expected {self._view.broker_id} or empty string, but received {name}",
             )
-        return [self._own_entry(key, synonyms) for key in self._view.broker_names()]
+        first_users = self._view.broker_value(FIRST_USERS) or ""
+        return [self._own_entry(key, synonyms) for key in self._view.broker_names()] + [
+            _entry(key, ",".join(users)[:_MOST_CHARACTERS], [], synonyms, read_only=True, config_type=ConfigType.LIST)
+            for key, users in doubtful_salts(self._cache.image.users, first_users).items()
+        ]
 
     def _own_entry(self, name: str, synonyms: bool) -> _Entry:
         places = self._view.broker_synonyms(name)

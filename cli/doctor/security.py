@@ -1,5 +1,5 @@
-"""Finds listeners that let other machines in without encryption, clusters in which everybody may do everything, and
-certificates that expire soon.
+"""Finds listeners that let other machines in without encryption, clusters in which everybody may do everything,
+certificates that expire soon, and passwords that should be renewed.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from barnabas.server.endpoints import (
     listeners,
     security_protocol,
 )
+from barnabas.server.first_users import OLD, REVEALING
 from barnabas.server.quorum_config import bootstrap_servers
 from barnabas.server.settings import Settings, SettingsError
 
@@ -44,6 +45,30 @@ def check(seen: Examination) -> Iterator[Finding]:
     yield from _permissions(seen)
     yield from _differing(seen)
     yield from _certificates(seen)
+    yield from _salts(seen)
+
+
+def _salts(seen: Examination) -> Iterator[Finding]:
+    """Users from `barnabas.first.users` of an older release. Only a broker that has the setting can be sure."""
+    revealing, old = (
+        {user for config in seen.broker_configs.values() for user in (config.get(name) or "").split(",") if user}
+        for name in (REVEALING, OLD)
+    )
+    for users, severity, check_name, problem in (
+        (revealing, Severity.WARNING, "revealing-salt", "the SCRAM salt is a hash of the password"),
+        (old - revealing, Severity.NOTE, "old-salt", "the SCRAM salt may be a hash of the password"),
+    ):
+        if users:
+            yield Finding(
+                severity,
+                check_name,
+                f"user{'s' if len(users) > 1 else ''} {listed(sorted(users))}",
+                problem,
+                "older releases made such salts for barnabas.first.users; anyone who can connect gets the salt, and "
+                "can test guesses of the password against it",
+                f"set the password again, to a new one: `barnabas user set {min(users)}`, with each --mechanism that "
+                "`barnabas user list` shows",
+            )
 
 
 def _permissions(seen: Examination) -> Iterator[Finding]:

@@ -353,3 +353,10 @@ def test_certificates_that_end(days: int, severity: str, problem: str) -> None:
     [found] = security.check(seen(certificate_ends={1: end, 2: end + 10 * 86400 + 90 * 86400}))
     assert told([found]) == [(severity, "certificate-ends", "broker 1")]
     assert found.problem.startswith(problem)
+
+
+def test_salts_that_reveal_passwords() -> None:
+    configs = {"1": {"barnabas.users.with.revealing.salt": "a"}, "2": {"barnabas.users.with.old.salt": "a,b"}}
+    found = [*security.check(seen(broker_configs=configs))]
+    assert told(found) == [("warning", "revealing-salt", "user a"), ("note", "old-salt", "user b")]
+    assert "set the password again" in found[0].advice

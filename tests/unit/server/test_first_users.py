@@ -10,7 +10,8 @@ import pytest
 
 from barnabas.client.sasl import Credentials
 from barnabas.metadata.records import decode_record
-from barnabas.server.first_users import SETTING, configured_users, parse_first_user
+from barnabas.metadata.users import UsersImage
+from barnabas.server.first_users import OLD, REVEALING, SETTING, configured_users, doubtful_salts, parse_first_user
 from barnabas.server.format import format_directory
 from barnabas.server.metadata_log import MetadataLog
 from barnabas.server.principal import Principal
@@ -85,3 +86,14 @@ def test_several_in_a_setting() -> None:
     assert len({user.salt for user in users + configured_users(Settings.of({SETTING: text}))}) == 6
     with pytest.raises(SettingsError, match=r"barnabas.first.users: user d needs a password"):
         configured_users(Settings.of({SETTING: "SCRAM-SHA-256=[name=d]"}))
+
+
+def test_salts_that_an_older_release_made_of_the_password() -> None:
+    weak = "SCRAM-SHA-512=[name=a,password=x]"
+    chosen = f'SCRAM-SHA-512=[name=b,password=y,salt="{base64.b64encode(b"s" * 16).decode()}"]'
+    text, users = f"{weak}, {chosen}", UsersImage()
+    for entry in (weak, chosen):
+        users = users.changed_by(parse_first_user(entry, lambda: hashlib.sha256(f"salt {weak}".encode()).digest()[:16]))
+    assert doubtful_salts(users, text) == {REVEALING: ["a"]}
+    assert doubtful_salts(users, "") == {OLD: ["a", "b"]}
+    assert doubtful_salts(users.changed_by(configured_users(Settings.of({SETTING: weak}))[0]), text) == {}
