@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from barnabas.client.kafka_opts import use_kerberos_file
 from barnabas.client.kerberos_login import EXTRA, NO_LAYER, KerberosLogin, SaslError
 
 try:
@@ -17,6 +18,7 @@ class Kerberos:
     """One attempt to log in at a host. Raises SaslError."""
 
     def __init__(self, login: KerberosLogin, host: str) -> None:
+        use_kerberos_file()
         self._login: Final = login
         self._host: Final = host
         self._context: gssapi.SecurityContext | None = None

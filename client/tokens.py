@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import inspect
 import json
+import random
 import time
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
@@ -13,7 +14,8 @@ from urllib.parse import quote_plus, urlencode
 import trio
 
 from barnabas.client.errors import AuthenticationFailed
-from barnabas.client.web import check_address, fetch
+from barnabas.client.web import Timeouts, check_address, fetch
+from barnabas.protocol.dataclass import dataclass
 
 if TYPE_CHECKING:
     import ssl
@@ -22,8 +24,32 @@ TokenFunction: TypeAlias = Callable[[], str | Awaitable[str]]
 """Returns a token that is still valid. It may be async; otherwise it runs in a thread, and may wait for the network."""
 TokenSource: TypeAlias = Callable[[], Awaitable[str]]
 
-_SHARE_OF_LIFETIME: Final = 0.8
-"""A token is reused for this fraction of its lifetime, as in Kafka."""
+_DOUBLINGS: Final = 20
+
+
+@dataclass(frozen=True, slots=True)
+class Renewal:
+    """When to ask for the next token: Kafka's `sasl.login.refresh.*` and `sasl.login.retry.*`. Times are in seconds."""
+
+    share: float = 0.8
+    """A token is reused for this fraction of its lifetime, plus a random part of `jitter`."""
+    jitter: float = 0.0
+    shortest: float = 0.0
+    """A token is reused for at least this long, and replaced at least `buffer` before its end, if both fit."""
+    buffer: float = 0.0
+    first_pause: float = 0.0
+    """After failures, the pauses before the next request grow from the first to the longest."""
+    longest_pause: float = 0.0
+
+    def reuse(self, lifetime: float, chance: float) -> float:
+        """How long a new token is used. `chance` is between 0 and 1."""
+        wanted = lifetime * min(self.share + self.jitter * chance, 1.0)
+        if self.shortest + self.buffer > lifetime:
+            return wanted
+        return min(max(wanted, self.shortest), lifetime - self.buffer)
+
+    def pause(self, failures: int) -> float:
+        return min(self.first_pause * 2.0 ** min(failures - 1, _DOUBLINGS), self.longest_pause)
 
 
 def own_tokens(function: TokenFunction) -> TokenSource:
@@ -59,6 +85,8 @@ class TokenEndpoint:
         *,
         urlencode_header: bool = False,
         tls: ssl.SSLContext | None = None,
+        timeouts: Timeouts | None = None,
+        renewal: Renewal | None = None,
     ) -> None:
         """ValueError with the reason if this cannot work."""
         check_address(address)
@@ -71,6 +99,11 @@ class TokenEndpoint:
         fields = {"grant_type": "client_credentials"} | ({"scope": scope} if scope else {})
         self._body: Final = urlencode(fields).encode()
         self._tls: Final = tls
+        self._timeouts: Final = timeouts
+        self._renewal: Final = renewal or Renewal()
+        self._failures = 0
+        self._failure = ""
+        self._next_try = 0.0
         self._token = ""
         self._good_until = 0.0
         self._asking: Final = trio.Lock()
@@ -79,9 +112,20 @@ class TokenEndpoint:
         """Get a token. Raises OSError if none is available."""
         async with self._asking:
             if time.time() >= self._good_until:
-                self._token, lifetime = await self._ask()
-                self._good_until = time.time() + lifetime * _SHARE_OF_LIFETIME
+                await self._renew()
             return self._token
+
+    async def _renew(self) -> None:
+        if self._failures and trio.current_time() < self._next_try:
+            raise OSError(self._failure)
+        try:
+            self._token, lifetime = await self._ask()
+        except OSError as error:
+            self._failures, self._failure = self._failures + 1, str(error)
+            self._next_try = trio.current_time() + self._renewal.pause(self._failures)
+            raise
+        self._failures = 0
+        self._good_until = time.time() + self._renewal.reuse(lifetime, random.random())
 
     async def _ask(self) -> tuple[str, float]:
         if self._is_file:
@@ -91,7 +135,7 @@ class TokenEndpoint:
             "Authorization": f"Basic {self._authorization}",
             "Content-Type": "application/x-www-form-urlencoded",
         }
-        answer = await fetch(self._address, body=self._body, headers=headers, tls=self._tls)
+        answer = await fetch(self._address, body=self._body, headers=headers, tls=self._tls, timeouts=self._timeouts)
         try:
             found = json.loads(answer)
             return str(found["access_token"]), float(found.get("expires_in", 0))

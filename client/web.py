@@ -19,6 +19,7 @@ from urllib.parse import unquote, urlsplit
 import trio
 
 from barnabas.client.kafka_opts import as_option, system_property
+from barnabas.protocol.dataclass import dataclass
 
 if TYPE_CHECKING:
     import ssl
@@ -28,6 +29,20 @@ ALLOWED: Final = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
 _SECONDS: Final = 10.0
 _MOST_BYTES: Final = 1 << 20
 _PIECE: Final = 1 << 16
+
+
+@dataclass(frozen=True, slots=True)
+class Timeouts:
+    """The seconds for connecting, and for the answer. Without them, both together may take ten."""
+
+    connect: float | None = None
+    read: float | None = None
+
+    @property
+    def total(self) -> float:
+        if self.connect is None and self.read is None:
+            return _SECONDS
+        return (self.connect or _SECONDS) + (self.read or _SECONDS)
 
 
 def check_address(address: str, environment: Mapping[str, str] = os.environ) -> None:
@@ -46,30 +61,36 @@ async def fetch(
     body: bytes | None = None,
     headers: Mapping[str, str] | None = None,
     tls: ssl.SSLContext | None = None,
+    timeouts: Timeouts | None = None,
 ) -> bytes:
     """The content of an address. With a body it is a POST. OSError has the reason if there is no good answer.
 
     Redirects are not followed, because they could lead to addresses that are not allowed.
     """
-    work = partial(_fetch, address, body, headers or {}, tls)
-    with trio.move_on_after(_SECONDS):
+    timeouts = timeouts or Timeouts()
+    work = partial(_fetch, address, body, headers or {}, tls, timeouts)
+    with trio.move_on_after(timeouts.total):
         return await trio.to_thread.run_sync(work, abandon_on_cancel=True)
-    raise TimeoutError(f"{address}: no answer in {_SECONDS:g} s")
+    raise TimeoutError(f"{address}: no answer in {timeouts.total:g} s")
 
 
-def _fetch(address: str, body: bytes | None, headers: Mapping[str, str], tls: ssl.SSLContext | None) -> bytes:
+def _fetch(
+    address: str, body: bytes | None, headers: Mapping[str, str], tls: ssl.SSLContext | None, timeouts: Timeouts
+) -> bytes:
     from http.client import HTTPConnection, HTTPException, HTTPSConnection  # slow to import, and rarely needed
 
     parts = urlsplit(address)
     if parts.scheme == "file":
         return Path(unquote(parts.path)).read_bytes()
-    host, end = parts.hostname or "", time.monotonic() + _SECONDS
+    host, end = parts.hostname or "", time.monotonic() + timeouts.total
     connection: HTTPConnection
     if parts.scheme == "https":
-        connection = HTTPSConnection(host, parts.port, timeout=_SECONDS, context=tls)
+        connection = HTTPSConnection(host, parts.port, timeout=timeouts.connect or _SECONDS, context=tls)
     else:
-        connection = HTTPConnection(host, parts.port, timeout=_SECONDS)
+        connection = HTTPConnection(host, parts.port, timeout=timeouts.connect or _SECONDS)
     try:
+        connection.connect()
+        connection.sock.settimeout(timeouts.read or _SECONDS)
         target = f"{parts.path or '/'}{'?' if parts.query else ''}{parts.query}"
         connection.request("GET" if body is None else "POST", target, body, dict(headers))
         with connection.getresponse() as answer:

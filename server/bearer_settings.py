@@ -6,10 +6,10 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from barnabas.client.jaas import parse_jaas
-from barnabas.client.web import check_address, fetch
+from barnabas.client.web import Timeouts, check_address, fetch
 from barnabas.server.bearer import BEARER, Claims, TokenRules, unsigned_claims
 from barnabas.server.definitions import Value
+from barnabas.server.jaas_settings import find_jaas
 from barnabas.server.settings import Settings, SettingsError
 
 if TYPE_CHECKING:
@@ -25,6 +25,10 @@ _UNSIGNED: Final = "OAuthBearerUnsecuredValidatorCallbackHandler"
 _VALIDATOR: Final = "sasl.oauthbearer.jwt.validator.class"
 _VALIDATORS: Final = ("DefaultJwtValidator", "BrokerJwtValidator")
 _KEYS: Final = "sasl.oauthbearer.jwks.endpoint.url"
+_REFRESH: Final = "sasl.oauthbearer.jwks.endpoint.refresh.ms"
+_FRESH_SECONDS: Final = 10.0
+"""How long keys are trusted unless `_REFRESH` is set. Kafka's default lets a withdrawn key work for an hour."""
+_OF_SIGNED: Final = (_KEYS, "sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.expected.audience")
 _SKEW_OF_UNSIGNED: Final = "unsecuredValidatorAllowableClockSkewMs"
 
 
@@ -37,11 +41,14 @@ class BearerSettings:
         self._settings: Final = settings
         self._listener: Final = listener
 
-    def mistake(self, name: str, reason: object) -> SettingsError:
+    def given_as(self, name: str) -> str | None:
+        """The name under which the setting is set for this listener, with its prefixes. None if it is not set."""
         prefix = f"listener.name.{self._listener.lower()}."
-        names = (f"{prefix}{BEARER.lower()}.{name}", f"{prefix}{name}", name)
-        shown = next((each for each in names if self._settings.is_set(each)), name)
-        return SettingsError([f"{self._settings.place(*names)}: {shown}: {reason}"])
+        return next(filter(self._settings.is_set, (f"{prefix}{BEARER.lower()}.{name}", f"{prefix}{name}", name)), None)
+
+    def mistake(self, name: str, reason: object) -> SettingsError:
+        shown = self.given_as(name) or name
+        return SettingsError([f"{self._settings.place(shown)}: {shown}: {reason}"])
 
     def value(self, name: str) -> Value:
         return self._settings.of_listener(self._listener, name, BEARER)
@@ -55,17 +62,20 @@ class BearerSettings:
         assert isinstance(value, int)
         return value / (1000 if name.endswith("ms") else 1)
 
+    def number(self, name: str) -> float:
+        value = self.value(name)
+        assert isinstance(value, int | float)
+        return value
+
+    def timeouts(self) -> Timeouts:
+        """For the addresses of keys and tokens."""
+        names = ("sasl.login.connect.timeout.ms", "sasl.login.read.timeout.ms")
+        return Timeouts(*(self.seconds(name) if self.value(name) else None for name in names))
+
     def options(self) -> Mapping[str, str]:
         """The options in `sasl.jaas.config`. All of them are optional."""
-        name = "sasl.jaas.config"
-        text = self._settings.free_text(f"listener.name.{self._listener.lower()}.{BEARER.lower()}.{name}")
-        try:
-            module, options = parse_jaas(text) if text else ("OAuthBearerLoginModule", {})
-            if module != "OAuthBearerLoginModule":
-                raise ValueError("needs the OAuthBearerLoginModule")
-        except ValueError as error:
-            raise self.mistake(name, error) from None
-        return options
+        jaas = find_jaas(self._settings, self._listener, BEARER)
+        return {} if jaas is None else jaas.options
 
     def tls(self) -> ssl.SSLContext:
         """For addresses with https. As in Kafka, the `ssl.` settings for them are options of `sasl.jaas.config`."""
@@ -119,10 +129,13 @@ def token_check(settings: Settings, listener: str) -> tuple[Reader, TokenRules]:
 
     audiences = own.value("sasl.oauthbearer.expected.audience")
     assert isinstance(audiences, list)
+    refresh = own.seconds(_REFRESH)
+    if own.given_as(_REFRESH) is None or address.startswith("file:"):
+        refresh = min(refresh, _FRESH_SECONDS)
     keys = TokenKeys(
-        partial(fetch, address, tls=own.tls() if address.startswith("https:") else None),
+        partial(fetch, address, tls=own.tls() if address.startswith("https:") else None, timeouts=own.timeouts()),
         address,
-        refresh=own.seconds("sasl.oauthbearer.jwks.endpoint.refresh.ms"),
+        refresh=refresh,
         first_pause=own.seconds("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
         longest_pause=own.seconds("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
     )
@@ -136,6 +149,9 @@ def token_check(settings: Settings, listener: str) -> tuple[Reader, TokenRules]:
 
 
 def _rules_for_unsigned(own: BearerSettings) -> TokenRules:
+    for name in _OF_SIGNED:
+        if own.value(name) and own.given_as(name) != name:
+            raise own.mistake(name, f"cannot be checked, because {_HANDLER} lets this listener take unsigned tokens")
     options = own.options()
     skew = options.get(_SKEW_OF_UNSIGNED, "0")
     if not skew.isdecimal():
@@ -151,10 +167,13 @@ def _rules_for_unsigned(own: BearerSettings) -> TokenRules:
 
 def own_token(settings: Settings, listener: str) -> TokenSource:
     """The tokens with which this node logs in to others."""
-    from barnabas.client.tokens import TokenEndpoint
+    from barnabas.client.tokens import Renewal, TokenEndpoint
 
     own, name = BearerSettings(settings, listener), "sasl.oauthbearer.token.endpoint.url"
     address, options = own.text(name), own.options()
+    handler = "sasl.login.callback.handler.class"
+    if "Unsecured" in (own.text(handler) or ""):
+        raise own.mistake(handler, f"a node cannot make unsigned tokens; it gets its tokens at {name}")
     if address is None:
         raise own.mistake(name, "is required and is not set: this node gets its tokens there")
     try:
@@ -164,6 +183,15 @@ def own_token(settings: Settings, listener: str) -> TokenSource:
             own.text("sasl.oauthbearer.client.credentials.client.secret") or options.get("clientSecret"),
             own.text("sasl.oauthbearer.scope") or options.get("scope"),
             tls=own.tls() if address.startswith("https:") else None,
+            timeouts=own.timeouts(),
+            renewal=Renewal(
+                share=own.number("sasl.login.refresh.window.factor"),
+                jitter=own.number("sasl.login.refresh.window.jitter"),
+                shortest=own.seconds("sasl.login.refresh.min.period.seconds"),
+                buffer=own.seconds("sasl.login.refresh.buffer.seconds"),
+                first_pause=own.seconds("sasl.login.retry.backoff.ms"),
+                longest_pause=own.seconds("sasl.login.retry.backoff.max.ms"),
+            ),
         )
     except ValueError as error:
         raise own.mistake(name, error) from None

@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 from typing import Final
 
+from barnabas.client.kafka_opts import use_kerberos_file
 from barnabas.client.kerberos_login import EXTRA, NO_LAYER
 from barnabas.client.sasl import GSSAPI
 from barnabas.server.kerberos_names import local_name, parse_rules
@@ -30,6 +31,7 @@ class KerberosListener:
 
     def __init__(self, settings: Settings, listener: str, keytab: str, principal: str) -> None:
         """Raises SettingsError if the settings or the keytab cannot be used."""
+        use_kerberos_file()
         rules = settings.of_listener(listener, _RULES, GSSAPI)
         assert isinstance(rules, list)
         try:

@@ -71,7 +71,8 @@ def _with_login(network: Network, settings: Settings, listener: str) -> Network:
     from barnabas.client.sasl import GSSAPI, Credentials
     from barnabas.server.bearer import BEARER
     from barnabas.server.bearer_settings import own_token
-    from barnabas.server.login import MECHANISMS, jaas_options
+    from barnabas.server.jaas_settings import required_jaas
+    from barnabas.server.login import MECHANISMS
 
     is_controllers = listener in controller_listener_names(settings)
     name = "sasl.mechanism.controller.protocol" if is_controllers else "sasl.mechanism.inter.broker.protocol"
@@ -81,15 +82,18 @@ def _with_login(network: Network, settings: Settings, listener: str) -> Network:
         raise SettingsError([f"{settings.place(name)}: {name}: {text}"])
     if mechanism == BEARER:
         return LoginNetwork(network, Credentials(BEARER, token=own_token(settings, listener)))
-    options = jaas_options(settings, listener, mechanism)
+    jaas = required_jaas(settings, listener, mechanism)
+    options = jaas.options
     if mechanism == GSSAPI:
         service = settings.of_listener(listener, "sasl.kerberos.service.name", GSSAPI)
-        kerberos = KerberosLogin(str(service or "kafka"), options.get("keyTab"), options.get("principal"))
+        if service and options.get("serviceName", service) != service:
+            raise jaas.mistake(f"serviceName is not {service}, the value of sasl.kerberos.service.name")
+        kerberos = KerberosLogin(
+            str(service or options.get("serviceName", "kafka")), options.get("keyTab"), options.get("principal")
+        )
         return LoginNetwork(network, Credentials(GSSAPI, kerberos=kerberos))
     if "username" not in options or "password" not in options:
-        name = f"listener.name.{listener.lower()}.{mechanism.lower()}.sasl.jaas.config"
-        text = "needs a username and a password, with which this node logs in to others"
-        raise SettingsError([f"{settings.place(name)}: {name}: {text}"])
+        raise jaas.mistake("needs a username and a password, with which this node logs in to others")
     return LoginNetwork(network, Credentials(cast("Mechanism", mechanism), options["username"], options["password"]))
 
 

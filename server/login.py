@@ -15,16 +15,16 @@ from __future__ import annotations
 
 import secrets
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import partial
 from math import inf
 from typing import Any, Final, TypeAlias
 
-from barnabas.client.jaas import parse_jaas
 from barnabas.client.sasl import GSSAPI
 from barnabas.metadata.users import SCRAM_MECHANISMS, UsersImage, token_credential
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError
 from barnabas.server.bearer import BEARER, BearerExchange, Claims, TokenRules
+from barnabas.server.jaas_settings import find_jaas, required_jaas
 from barnabas.server.principal import Principal
 from barnabas.server.sasl import PLAIN, SCRAM, Exchange, LoginRefused, PlainExchange, ScramExchange, TokenLogin
 from barnabas.server.settings import Settings, SettingsError
@@ -61,7 +61,9 @@ class Logins:
         if others := [each for each in mechanisms or [""] if each not in MECHANISMS]:
             text = f"listener {listener} has {others[0] or 'none'}; Barnabas has {', '.join(MECHANISMS)}"
             raise SettingsError([f"{settings.place(name)}: {name}: {text}"])
-        options = jaas_options(settings, listener, PLAIN) if PLAIN in mechanisms else {}
+        for mechanism in mechanisms:
+            find_jaas(settings, listener, mechanism)  # SCRAM needs no options, but wrong ones must not go unnoticed
+        options = required_jaas(settings, listener, PLAIN).options if PLAIN in mechanisms else {}
         self._passwords: Final = {
             option.removeprefix(_USER): text for option, text in options.items() if option.startswith(_USER)
         }
@@ -72,9 +74,9 @@ class Logins:
             each: _number(settings.of_listener(listener, "connections.max.reauth.ms", each)) / 1000
             for each in mechanisms
         }
-        self.max_bytes: Final = settings.int("sasl.server.max.receive.size")
+        self.max_bytes: Final = _number(settings.of_listener(listener, "sasl.server.max.receive.size"))
         """The largest request before the login."""
-        self.delay: Final = settings.seconds("connection.failed.authentication.delay.ms")
+        self.delay: Final = _number(settings.of_listener(listener, "connection.failed.authentication.delay.ms")) / 1000
         """Seconds before a client is told that it was refused. The delay slows down password guessing."""
 
     def begin(self) -> Login:
@@ -130,30 +132,13 @@ def _token_check(settings: Settings, listener: str) -> tuple[Callable[[str], Cla
 
 
 def _kerberos(settings: Settings, listener: str) -> Callable[[], Exchange]:
-    options = jaas_options(settings, listener, GSSAPI)
+    options = required_jaas(settings, listener, GSSAPI).options
     from barnabas.server.kerberos import KerberosExchange, KerberosListener  # an optional package
 
     return partial(
         KerberosExchange,
         KerberosListener(settings, listener, options.get("keyTab", ""), options.get("principal", "")),
     )
-
-
-def jaas_options(settings: Settings, listener: str, mechanism: str) -> Mapping[str, str]:
-    """The options of a mechanism for one listener. SettingsError if they are missing or malformed."""
-    name = f"listener.name.{listener.lower()}.{mechanism.lower()}.sasl.jaas.config"
-    text = settings.free_text(name)
-    try:
-        if text is None:
-            example = 'org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";'
-            raise ValueError("is required and is not set" + (f", such as {example}" if mechanism == PLAIN else ""))
-        module, options = parse_jaas(text)
-        expected = {PLAIN: "PlainLoginModule", GSSAPI: "Krb5LoginModule"}.get(mechanism, "ScramLoginModule")
-        if module != expected:
-            raise ValueError(f"needs the {expected}")
-    except ValueError as error:
-        raise SettingsError([f"{settings.place(name)}: {name}: {error}"]) from None
-    return options
 
 
 class Login:

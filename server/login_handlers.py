@@ -32,11 +32,12 @@ async def handle_authenticate(request: Request[SaslAuthenticateRequest]) -> None
         return
     message = bytes(request.body.auth_bytes)
     try:
-        try:
-            reply, user, lifetime = login.answer(message, trio.current_time(), login.logins.clock())
-        except KeysAreOld as keys:
-            await keys.refresh()
-            reply, user, lifetime = login.answer(message, trio.current_time(), login.logins.clock())
+        while True:
+            try:
+                reply, user, lifetime = login.answer(message, trio.current_time(), login.logins.clock())
+                break
+            except KeysAreOld as keys:
+                await keys.refresh()
     except LoginRefused as error:
         connection.warn("login refused", error.detail, user=error.user)
         login.logins.refused(connection, error)

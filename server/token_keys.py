@@ -1,19 +1,21 @@
 """The keys with which tokens for OAUTHBEARER are signed (JWKS, RFC 7517), from a file or an address.
 
-They are read when the first token comes, again after `sasl.oauthbearer.jwks.endpoint.refresh.ms`, and when a token
-names a key that is not known yet. A new key from the issuer therefore works at once. A pause follows each attempt, so
-that strangers cannot make a node fetch the keys often.
+A login reads the keys again if they are older than `refresh`, so a withdrawn key stops working. It also does so if no
+known key has signed its token, so a new key works at once. If that brings no news, a pause follows, so that strangers
+cannot make a node fetch the keys often. While the keys cannot be read, the old ones stay in use.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from functools import partial
 from math import inf
 from typing import Any, Final
 
 import trio
 
+from barnabas.protocol.dataclass import dataclass
 from barnabas.server.bearer import BadToken, Claims, KeysAreOld
 from barnabas.server.logging import get_logger
 from barnabas.server.settings import SettingsError
@@ -27,13 +29,30 @@ except ModuleNotFoundError:
 log = get_logger(__name__)
 
 _DOUBLINGS: Final = 20
+_SHORTEST_PAUSE: Final = 0.1
+_PATIENCE: Final = 1.0
+"""How long a login with a known key waits for the keys that another login is reading."""
+_LEAST_RSA_BITS: Final = 2048
+_PUBLIC_PARTS: Final = ("kty", "crv", "n", "e", "x", "y")
 
-_ALGORITHMS: Final = {
-    "RSA": ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512"),
-    "EC": ("ES256", "ES384", "ES512"),
-    "OKP": ("EdDSA",),
+_ALGORITHMS: Final[Mapping[tuple[str, str | None], Sequence[str]]] = {
+    ("RSA", None): ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512"),
+    ("EC", "P-256"): ("ES256",),
+    ("EC", "P-384"): ("ES384",),
+    ("EC", "P-521"): ("ES512",),
+    ("OKP", "Ed25519"): ("EdDSA",),
+    ("OKP", "Ed448"): ("EdDSA",),
 }
-"""The algorithms for each key type. Symmetric keys (`oct`) are left out, because an issuer does not publish them."""
+"""The algorithms for each key type and curve. Symmetric keys are left out, because an issuer does not publish them."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Key:
+    """A key of the set, for one of the algorithms that the set allows for it."""
+
+    id: object
+    algorithm: str
+    public: Any
 
 
 class TokenKeys:
@@ -51,60 +70,111 @@ class TokenKeys:
         """After failures the pauses grow from the first to the longest."""
         self._load: Final = load
         self._address: Final = address
-        self._refresh: Final = refresh
-        self._pauses: Final = (first_pause, longest_pause)
+        self._refresh: Final = max(refresh, _SHORTEST_PAUSE)
+        self._pauses: Final = (max(first_pause, _SHORTEST_PAUSE), max(longest_pause, _SHORTEST_PAUSE))
         self._failures = 0
-        self._keys: Sequence[dict[str, Any]] = ()
-        self._loaded_at = -inf
-        self._next_try = -inf
+        self._published: list[Any] = []
+        self._keys: Sequence[_Key] = ()
+        self._old_at = -inf
+        self._next_search = -inf
+        """From this time on, a token without a known key makes the node read the keys."""
         self._trying: Final = trio.Lock()
+        self._patient_until = inf
 
     def claims(self, token: str) -> Claims:
         """The claims of a token that one of the keys has signed. Raises BadToken and KeysAreOld."""
         now = trio.current_time()
-        may_try = now >= self._next_try
-        if may_try and now >= self._loaded_at + self._refresh:
+        try:
+            claims = self._verified(token)
+        except BadToken:
+            if now >= min(self._next_search, self._old_at):
+                raise KeysAreOld(partial(self.refresh, searching=True)) from None
+            raise
+        if self._old_at <= now < self._patient_until:
             raise KeysAreOld(self.refresh)
-        try:
-            header = jwt.get_unverified_header(token)
-            fitting = [key for key in self._keys if "kid" not in header or key.get("kid") == header["kid"]]
-            if not fitting and may_try:
-                raise KeysAreOld(self.refresh)
-            for key in fitting:
-                if header.get("alg") in _ALGORITHMS.get(key["kty"], ()) and header["alg"] == key.get(
-                    "alg", header["alg"]
-                ):
-                    return self._verify(token, key, header["alg"])
-        except (jwt.PyJWTError, RecursionError) as error:
-            raise BadToken(str(error)) from None
-        raise BadToken(f"none of the keys at {self._address} fits (alg {header.get('alg')}, kid {header.get('kid')})")
-
-    def _verify(self, token: str, key: dict[str, Any], algorithm: str) -> Claims:
-        public = jwt.PyJWK(key, algorithm)
-        # The rules for claims are in `TokenRules`.
-        payload = jwt.PyJWS().decode(token, public, algorithms=[algorithm])
-        try:
-            claims = json.loads(payload)
-        except ValueError:
-            claims = None
-        if not isinstance(claims, dict):
-            raise BadToken("it has no claims")
         return claims
 
-    async def refresh(self) -> None:
-        """Read the keys, unless they were just read. If this fails, the old keys stay in use."""
-        async with self._trying:
-            if trio.current_time() < self._next_try:
-                return
-            first, longest = self._pauses
+    def _verified(self, token: str) -> Claims:
+        try:
+            header = jwt.get_unverified_header(token)
+            algorithm, name = header.get("alg"), header.get("kid")
+            for key in self._keys:
+                if key.algorithm == algorithm and name in (None, key.id):
+                    try:
+                        # The rules for claims are in `TokenRules`.
+                        return _claims(jwt.PyJWS().decode(token, key.public, algorithms=[key.algorithm]))
+                    except jwt.InvalidSignatureError:
+                        continue
+        except (jwt.PyJWTError, RecursionError) as error:
+            raise BadToken(str(error)) from None
+        raise BadToken(f"none of the keys at {self._address} fits its signature (alg {algorithm}, kid {name})")
+
+    async def refresh(self, *, searching: bool = False) -> None:
+        """Read the keys, unless they were just read. `searching`: no known key has signed the caller's token."""
+        with trio.move_on_at(inf if searching else self._patient_until) as waiting:
+            await self._trying.acquire()
+        if waiting.cancelled_caught:
+            return
+        try:
+            now = trio.current_time()
+            if now >= self._old_at or (searching and now >= self._next_search):
+                self._patient_until = now + _PATIENCE
+                await self._read(searching)
+        finally:
+            self._patient_until = inf
+            self._trying.release()
+
+    async def _read(self, searching: bool) -> None:
+        first, longest = self._pauses
+        try:
+            published = json.loads(await self._load())["keys"]
+            if not isinstance(published, list):
+                raise TypeError("keys is not a list")
+        except (OSError, ValueError, TypeError, KeyError, RecursionError) as error:
+            log.error("keys for tokens cannot be read", address=self._address, reason=str(error) or repr(error))
+            self._next_search = trio.current_time() + min(first * 2.0 ** min(self._failures, _DOUBLINGS), longest)
+            self._old_at = max(self._old_at, self._next_search)
+            self._failures += 1
+            return
+        is_news = published != self._published
+        if is_news:
+            self._published, self._keys = published, list(self._usable(published))
+        now = trio.current_time()
+        self._old_at, self._failures = now + self._refresh, 0
+        self._next_search = now + (longest if searching and not is_news else first)
+
+    def _usable(self, published: Sequence[Any]) -> Iterator[_Key]:
+        for entry in published:
             try:
-                found = json.loads(await self._load())
-                keys = [key for key in found["keys"] if isinstance(key, dict) and key.get("kty") in _ALGORITHMS]
-            except (OSError, ValueError, TypeError, KeyError) as error:
-                log.error("keys for tokens cannot be read", address=self._address, reason=str(error) or repr(error))
-                pause = min(first * 2.0 ** min(self._failures, _DOUBLINGS), longest)
-                self._failures += 1
-            else:
-                self._keys, self._loaded_at, self._failures = keys, trio.current_time(), 0
-                pause = longest
-            self._next_try = trio.current_time() + pause
+                yield from _signing_keys(entry)
+            except (jwt.PyJWTError, ValueError, TypeError, KeyError) as error:
+                name = entry.get("kid") if isinstance(entry, dict) else None
+                log.warning("key for tokens cannot be used", address=self._address, kid=name, reason=str(error))
+
+
+def _signing_keys(entry: object) -> list[_Key]:
+    """Empty if the issuer publishes this key for another purpose. Raises an error if the key is malformed or weak."""
+    if not isinstance(entry, dict):
+        raise TypeError("it is not an object")
+    operations = entry.get("key_ops", ["verify"])
+    if entry.get("use", "sig") != "sig" or not isinstance(operations, list) or "verify" not in operations:
+        return []
+    kind = entry["kty"]
+    possible = _ALGORITHMS.get((kind, None if kind == "RSA" else entry.get("crv")), ())
+    algorithms = [each for each in possible if entry.get("alg") in (None, each)]
+    if not algorithms:
+        return []
+    public = jwt.PyJWK({part: entry[part] for part in _PUBLIC_PARTS if part in entry}, algorithms[0]).key
+    if kind == "RSA" and public.key_size < _LEAST_RSA_BITS:
+        raise ValueError(f"it has {public.key_size} bits, and needs {_LEAST_RSA_BITS}")
+    return [_Key(entry.get("kid"), algorithm, public) for algorithm in algorithms]
+
+
+def _claims(payload: bytes) -> Claims:
+    try:
+        claims = json.loads(payload)
+    except ValueError:
+        claims = None
+    if not isinstance(claims, dict):
+        raise BadToken("it has no claims")
+    return claims

@@ -142,22 +142,6 @@ async def claims(keys: TokenKeys, token: str) -> Any:
         return keys.claims(token)
 
 
-async def test_a_new_key_counts_at_once(autojump_clock: MockClock) -> None:
-    issuer = Issuer()
-    keys, asked = keys_of(issuer)
-    for _ in range(3):
-        assert (await claims(keys, issuer.token()))["sub"] == "alice"
-    old = issuer.token()
-    issuer.rotate()
-    with pytest.raises(BadToken, match="none of the keys at there fits"):  # strangers cannot make it ask often
-        await claims(keys, issuer.token())
-    autojump_clock.jump(8)
-    assert (await claims(keys, issuer.token()))["sub"] == "alice"
-    with pytest.raises(BadToken):
-        await claims(keys, old)
-    assert len(asked) == 2
-
-
 async def test_forged_tokens(autojump_clock: MockClock) -> None:
     issuer, stranger = Issuer(), Issuer()
     keys, _ = keys_of(issuer)
