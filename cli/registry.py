@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import os
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
@@ -17,7 +18,8 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError
 from barnabas.net.transport import TcpNetwork
 from barnabas.registry.process import run_registry
-from barnabas.registry.settings import RegistrySettings, node_settings, read_settings, security_of_store
+from barnabas.registry.settings import STORE, RegistrySettings, node_settings, read_settings, security_of_store
+from barnabas.server.config_providers import ConfigProviders
 from barnabas.server.failure import NodeFailure
 from barnabas.server.node_http import bind_pages
 from barnabas.server.process import NodeProcess, report, run_process
@@ -32,8 +34,10 @@ if TYPE_CHECKING:
 
 def run(config: Path, overrides: Sequence[str], *, channel: int | None = None) -> int:
     """Run the registry until a signal stops it. Returns the exit code. For `channel`, see `barnabas.cli.supervised`."""
+    if options := os.environ.get("SCHEMA_REGISTRY_OPTS"):  # Confluent's name for KAFKA_OPTS
+        os.environ["KAFKA_OPTS"] = f"{os.environ.get('KAFKA_OPTS', '')} {options}"
     try:
-        given = _read(config, overrides)
+        given = _provided(_read(config, overrides))
         settings = read_settings(given)
         security = security_settings(config, security_of_store(given))
         own = Settings.of(node_settings(given))
@@ -56,6 +60,25 @@ def _read(config: Path, overrides: Sequence[str]) -> dict[str, str]:
         raise SettingsError([f"--override {each}: must be name=value" for each in wrong])
     given = {entry.name: entry.value for entry in properties}
     return given | {name.strip(): value.strip() for name, _, value in (each.partition("=") for each in overrides)}
+
+
+def _provided(given: dict[str, str]) -> dict[str, str]:
+    """The settings with references to `config.providers` resolved. Raises ValueError.
+
+    Providers under `kafkastore.` count too, because Confluent's registry hands those settings to Kafka's clients.
+    """
+    of_store = {name: value for name, value in given.items() if name.startswith(f"{STORE}config.providers")}
+    name = "config.providers"
+    try:
+        own = ConfigProviders(given)
+        store = ConfigProviders({name.removeprefix(STORE): value for name, value in of_store.items()})
+        found = {}
+        for name, value in given.items():
+            if name not in of_store:
+                found[name] = (store if name.startswith(STORE) and store.are_named_in(value) else own).resolve(value)
+    except ValueError as error:
+        raise ValueError(f"{name}: {error}") from None
+    return found
 
 
 def _told(config: Path, line: Malformed) -> str:

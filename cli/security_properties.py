@@ -1,7 +1,8 @@
 """Translates the security settings in Kafka client properties files to our client's settings.
 
-Stores are PEM files, PKCS12 stores or PEM text. The user and the password come from `sasl.jaas.config`. Unsupported
-settings are refused, because a command must not connect differently from how it was configured.
+Stores are PEM files, PKCS12 stores or PEM text. The user and the password come from `sasl.jaas.config`, or else
+from the section KafkaClient of a JAAS file. Unsupported settings are refused, because a command must not connect
+differently from how it was configured.
 """
 
 from __future__ import annotations
@@ -11,7 +12,9 @@ from pathlib import Path
 from typing import Final
 
 from barnabas.cli.failures import UsageError
+from barnabas.cli.librdkafka_properties import with_java_names
 from barnabas.client.jaas import parse_jaas
+from barnabas.client.jaas_file import jaas_section, module_of
 from barnabas.client.security import SecuritySettings
 
 PREFIXES: Final = ("security.", "sasl.", "ssl.")
@@ -29,13 +32,25 @@ _IGNORED: Final = frozenset(
     }
 )
 """These settings tune Java's TLS implementation. OpenSSL's own defaults are safe."""
+_OF_RENEWALS: Final = (
+    "sasl.kerberos.kinit.cmd",
+    "sasl.kerberos.min.time.before.relogin",
+    "sasl.kerberos.ticket.renew.",
+    "sasl.login.refresh.",
+    "sasl.login.retry.",
+)
+"""These settings tune a thread that renews logins ahead of time. This client renews a login when it needs one."""
 
 
 def security_settings(path: Path, properties: Mapping[str, str]) -> SecuritySettings:
     """The security settings of a properties file. As in Kafka, paths are relative to the working directory."""
     settings: SecuritySettings = {}
+    try:
+        properties = with_java_names(properties)
+    except ValueError as error:
+        raise UsageError(f"{path}: {error}") from None
     for name, value in properties.items():
-        if not name.startswith(PREFIXES) or name in _IGNORED:
+        if not name.startswith(PREFIXES) or name in _IGNORED or name.startswith(_OF_RENEWALS):
             continue
         take = _TAKE.get(name)
         if take is None:
@@ -46,7 +61,27 @@ def security_settings(path: Path, properties: Mapping[str, str]) -> SecuritySett
             take(settings, value)
         except ValueError as error:
             raise UsageError(f"{path}: {name}: {error}") from None
+    if settings.get("security_protocol", "").startswith("SASL"):
+        mechanism = settings.setdefault("sasl_mechanism", "GSSAPI")
+        if "sasl.jaas.config" not in properties and "sasl_username" not in settings:
+            _login_of_file(settings, mechanism)
     return settings
+
+
+def _login_of_file(settings: SecuritySettings, mechanism: str) -> None:
+    try:
+        section = jaas_section("KafkaClient")
+        options = None if section is None else section.options(mechanism)
+    except ValueError as error:
+        raise UsageError(str(error)) from None
+    if section is None:
+        return
+    try:
+        if options is None:
+            raise ValueError(f"it has no {module_of(mechanism)} for sasl.mechanism={mechanism}")
+        _login(settings, module_of(mechanism), options)
+    except ValueError as error:
+        raise UsageError(f"{section.place}: {error}") from None
 
 
 def _protocol(settings: SecuritySettings, value: str) -> None:
@@ -93,8 +128,13 @@ def _identification(settings: SecuritySettings, value: str) -> None:
 
 
 def _jaas(settings: SecuritySettings, value: str) -> None:
-    module, found = parse_jaas(value)
+    _login(settings, *parse_jaas(value))
+
+
+def _login(settings: SecuritySettings, module: str, found: Mapping[str, str]) -> None:
     if module == "Krb5LoginModule":
+        if "serviceName" in found:
+            settings.setdefault("sasl_kerberos_service_name", found["serviceName"])
         if "keyTab" in found:
             settings["sasl_kerberos_keytab"] = found["keyTab"]
         if "principal" in found:
@@ -156,6 +196,7 @@ _TAKE: Final[Mapping[str, Callable[[SecuritySettings, str], None]]] = {
     "ssl.keystore.location": _keystore,
     "ssl.keystore.certificate.chain": _keystore,
     "ssl.keystore.key": _key,
+    "ssl.key.location": _key,
     "ssl.keystore.password": _keystore_password,
     "ssl.keystore.type": _type,
     "ssl.key.password": _key_password,
@@ -166,4 +207,8 @@ _TAKE: Final[Mapping[str, Callable[[SecuritySettings, str], None]]] = {
     "sasl.login.callback.handler.class": _login_handler,
     f"{_OAUTH}header.urlencode": _urlencode,
     **{name: _taker(name) for name in _TOKEN_SETTINGS},
+    **{
+        f"sasl.{name}": _taker(f"sasl.{name}")
+        for name in ("username", "password", "kerberos.keytab", "kerberos.principal")
+    },
 }

@@ -3,30 +3,68 @@
 from __future__ import annotations
 
 import base64
-import binascii
-import hmac
 import json
+import re
 from collections.abc import Container, Mapping
 from pathlib import Path
+from typing import Final
 
+from barnabas.client.text_files import UnreadableText, read_text
+from barnabas.protocol.dataclass import dataclass
+from barnabas.registry.passwords import Password, is_plain, parse_password
 from barnabas.registry.permissions import EVERYBODY, Rule, read_rule
 from barnabas.server.http import Answer, Handler, HttpRequest
-from barnabas.server.properties import read_properties
+from barnabas.server.properties import parse_properties, read_properties
+
+_KEPT_COMMA: Final = "\udfff"
+"""Stands for an escaped comma while the file is parsed. No decoded text has a lone surrogate."""
+_ESCAPE: Final = re.compile(r"\\.", re.DOTALL)
+_ANY_ROLE: Final = frozenset({"*", "**"})
 
 
-def read_users(path: Path | str) -> dict[str, str]:
-    """Read the passwords from a file with lines such as `anna: secret`.
+@dataclass(frozen=True, slots=True)
+class User:
+    """A line of the users file. `may_be_cut`: the first comma could have been meant as a part of the password."""
 
-    A role after a comma, as in the files of Confluent's registry, is ignored. Raises ValueError if the file is
-    malformed or has no users, and OSError if it cannot be read.
+    password: Password
+    roles: frozenset[str]
+    may_be_cut: bool
+
+    def has_one_of(self, roles: frozenset[str]) -> bool:
+        return not roles.isdisjoint(self.roles | _ANY_ROLE)
+
+
+def read_users(path: Path | str) -> dict[str, User]:
+    """Read a file with lines such as `anna: secret` or `anna: MD5:5ebe...,admin,developer`.
+
+    As in Confluent's registry, roles follow the first comma. A comma after a backslash belongs to the password.
+    Raises ValueError if the file is malformed or has no users, and OSError if it cannot be read.
     """
-    properties, malformed = read_properties(path)
+    try:
+        text = read_text(path, otherwise="latin-1")
+    except UnreadableText as error:
+        raise ValueError(f"line {error.line} is not text") from None
+    properties, malformed = parse_properties(_ESCAPE.sub(lambda found: found[0].replace("\\,", _KEPT_COMMA), text))
     if malformed:
         raise ValueError(f"line {malformed[0].line}: {malformed[0].reason}")
-    users = {entry.name: entry.value.partition(",")[0].strip() for entry in properties}
-    if not users or not all(users.values()):
+    if not properties:
         raise ValueError("each line must be `user: password`")
+    users = {}
+    for entry in properties:
+        try:
+            password, *roles = map(_restored, entry.value.split(","))
+            if not password or not entry.name:
+                raise ValueError("each line must be `user: password`")
+            may_be_cut = bool(roles) and is_plain(password)
+            users[_restored(entry.name)] = User(parse_password(password), frozenset(roles), may_be_cut)
+        except ValueError as error:
+            raise ValueError(f"line {entry.line}: {error}") from None
     return users
+
+
+def _restored(text: str) -> str:
+    """With its commas, and with each pair of escaped surrogates as one character."""
+    return text.replace(_KEPT_COMMA, ",").strip().encode("utf-16", "surrogatepass").decode("utf-16")
 
 
 def read_permissions(path: Path | str, users: Container[str]) -> list[Rule]:
@@ -48,13 +86,18 @@ def read_permissions(path: Path | str, users: Container[str]) -> list[Rule]:
     return rules
 
 
-def with_login(pages: Mapping[str, Handler], passwords: Mapping[str, str]) -> Handler:
+async def without_role(request: HttpRequest) -> Answer:
+    """The answer to a user who has none of `authentication.roles`."""
+    return Answer(403, "application/json", json.dumps({"error_code": 403, "message": "Forbidden"}).encode())
+
+
+def with_login(pages: Mapping[str, Handler], users: Mapping[str, User]) -> Handler:
     """Route each known user to that user's own handler. All other requests get 401."""
     refusal = json.dumps({"error_code": 401, "message": "Unauthorized"}).encode()
     challenge = (("WWW-Authenticate", 'Basic realm="schema registry"'),)
 
     async def guarded(request: HttpRequest) -> Answer:
-        user = _known_user(request.header("authorization") or "", passwords)
+        user = _known_user(request.header("authorization") or "", users)
         if user is not None:
             return await pages[user](request)
         return Answer(401, "application/json", refusal, challenge)
@@ -62,12 +105,17 @@ def with_login(pages: Mapping[str, Handler], passwords: Mapping[str, str]) -> Ha
     return guarded
 
 
-def _known_user(header: str, passwords: Mapping[str, str]) -> str | None:
+def _known_user(header: str, users: Mapping[str, User]) -> str | None:
     scheme, _, given = header.partition(" ")
     try:
-        name, _, password = base64.b64decode(given.strip(), validate=True).decode().partition(":")
-    except (binascii.Error, UnicodeDecodeError):
+        login = base64.b64decode(given.strip(), validate=True)
+    except ValueError:
         return None
-    expected = passwords.get(name)
-    same = hmac.compare_digest(password.encode(), (expected or "").encode())
-    return name if same and expected is not None and scheme.lower() == "basic" else None
+    try:
+        text = login.decode()
+    except UnicodeDecodeError:
+        text = login.decode("latin-1")  # as Python's requests sends it
+    name, _, password = text.partition(":")
+    # An unknown name takes as long as a known one.
+    user = users.get(name) or next(iter(users.values()))
+    return name if user.password.matches(password) and name in users and scheme.lower() == "basic" else None

@@ -107,14 +107,21 @@ def _guarded(pages: Callable[[Rights], Handler], settings: RegistrySettings) -> 
     """The pages for the users in the settings' files."""
     if not settings.users_file:
         return pages(EVERYTHING)
-    from barnabas.registry.login import read_permissions, read_users, with_login
+    from barnabas.registry.login import read_permissions, read_users, with_login, without_role
 
     users = _read("barnabas.http.users.file", settings.users_file, read_users)
-    if not settings.permissions_file:
-        return with_login(dict.fromkeys(users, pages(EVERYTHING)), users)
-    read = partial(read_permissions, users=users)
-    rules = _read("barnabas.http.permissions.file", settings.permissions_file, read)
-    return with_login({user: pages(rights_of(user, rules)) for user in users}, users)
+    if settings.roles is None and (cut := sorted(name for name, user in users.items() if user.may_be_cut)):
+        advice = "the rest of the line is taken as roles; write \\, for a comma in a password"
+        log.warning("passwords end at the first comma", file=settings.users_file, users=cut, advice=advice)
+    if settings.permissions_file:
+        read = partial(read_permissions, users=users)
+        rules = _read("barnabas.http.permissions.file", settings.permissions_file, read)
+        handlers = {user: pages(rights_of(user, rules)) for user in users}
+    else:
+        handlers = dict.fromkeys(users, pages(EVERYTHING))
+    if settings.roles is not None:
+        handlers |= {name: without_role for name, user in users.items() if not user.has_one_of(settings.roles)}
+    return with_login(handlers, users)
 
 
 def _read(setting: str, path: str, read: Callable[[str], T]) -> T:

@@ -25,6 +25,9 @@ _DEFAULTS: Final[Mapping[str, str]] = {
     "barnabas.http.max.connections": "1000",
     "barnabas.http.users.file": "",
     "barnabas.http.permissions.file": "",
+    "authentication.method": "NONE",
+    "authentication.realm": "",
+    "authentication.roles": "*",
 }
 _OF_ELECTIONS: Final = ("leader.eligibility", "master.eligibility", "host.name", "inter.instance.", f"{STORE}group.id")
 """The other registries elect one node to write. Here every node writes, so these settings have no effect."""
@@ -60,6 +63,8 @@ class RegistrySettings:
     """The rules that say which user may do what. Empty: every user may do everything."""
     threads: int = 2
     """How many long schemas are parsed or compared at the same time."""
+    roles: frozenset[str] | None = None
+    """A user needs one of these roles. None: roles have no meaning."""
 
 
 def read_settings(given: Mapping[str, str]) -> RegistrySettings:
@@ -85,7 +90,17 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
     listener = urlsplit(found["listeners"].strip())
     if listener.scheme not in ("http", "https") or not listener.netloc:
         mistakes.append(f"listeners: {found['listeners']!r} is not one address such as {_DEFAULTS['listeners']}")
-    if found["barnabas.http.permissions.file"] and not found["barnabas.http.users.file"]:
+    try:
+        users_file = _users_file(given)
+    except ValueError as error:
+        users_file = ""
+        mistakes.append(str(error))
+    roles = frozenset(role.strip() for role in found["authentication.roles"].split(","))
+    schemes = {each.strip().rpartition("://")[0].upper() for each in found[f"{STORE}bootstrap.servers"].split(",")}
+    secure = schemes & {"SSL", "SASL_SSL", "SASL_PLAINTEXT"}
+    if secure and f"{STORE}security.protocol" not in given:
+        mistakes.append(f"{STORE}bootstrap.servers has {min(secure)}://, so set {STORE}security.protocol={min(secure)}")
+    if found["barnabas.http.permissions.file"] and not users_file:
         mistakes.append("barnabas.http.permissions.file needs barnabas.http.users.file, which says who the users are")
     settings = RegistrySettings(
         bootstrap,
@@ -98,14 +113,41 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
         number("barnabas.schema.max.characters", 1),
         number("barnabas.schema.max.references", 0),
         number("barnabas.http.max.connections", 1),
-        found["barnabas.http.users.file"],
+        users_file,
         listener.scheme == "https",
         found["barnabas.http.permissions.file"],
         number("barnabas.schema.threads", 1),
+        roles=roles if "authentication.roles" in given else None,
     )
     if mistakes:
         raise ValueError("\n".join(mistakes))
     return settings
+
+
+def _users_file(given: Mapping[str, str]) -> str:
+    """Our own setting, or the file that Confluent's settings name through a JAAS file. Empty if there is no login."""
+    own, realm = given.get("barnabas.http.users.file", ""), given.get("authentication.realm", "").strip()
+    method = given.get("authentication.method", "BASIC" if own else "NONE").strip().upper()
+    if method not in ("BASIC", "NONE"):
+        raise ValueError(f"authentication.method: {method} is neither BASIC nor NONE")
+    if method == "NONE":
+        if own or realm or "authentication.roles" in given:
+            raise ValueError("authentication.method must be BASIC, or the registry would let everyone in")
+        return ""
+    if own:
+        return own
+    from barnabas.client.jaas_file import JAAS_FILE, jaas_section
+
+    section = jaas_section(realm)
+    if section is None:
+        raise ValueError(
+            "authentication.method=BASIC needs barnabas.http.users.file, or an authentication.realm that is a section "
+            f"of the file that -D{JAAS_FILE} names in SCHEMA_REGISTRY_OPTS"
+        )
+    first, *others = section.modules
+    if others or first.name != "PropertyFileLoginModule" or not first.options.get("file"):
+        raise ValueError(f'authentication.realm: {section.place} must have one PropertyFileLoginModule with file="..."')
+    return first.options["file"]
 
 
 def security_of_store(given: Mapping[str, str]) -> dict[str, str]:
@@ -119,7 +161,7 @@ def node_settings(given: Mapping[str, str]) -> dict[str, str]:
 
 
 def _unknown(name: str) -> str:
-    if name in _DEFAULTS or name.startswith((*_SECURITY, *_OF_ELECTIONS, *_OF_NODES)):
+    if name in _DEFAULTS or name.startswith(("config.providers", *_SECURITY, *_OF_ELECTIONS, *_OF_NODES)):
         return ""
     from difflib import get_close_matches
 
