@@ -17,6 +17,7 @@ from typing import Final
 from barnabas.metadata.configs import ConfigsImage
 from barnabas.protocol.dataclass import dataclass
 from barnabas.server.logging import get_logger
+from barnabas.server.security_settings import KERBEROS_RENEWAL, NO_KERBEROS_RENEWAL, check_security_values
 from barnabas.server.settings import CONFIG_PROVIDERS, Settings, SettingsError
 
 log = get_logger(__name__)
@@ -47,10 +48,39 @@ _CLEANER: Final = frozenset(
         "log.cleaner.threads",
     }
 )
-_MAKE_USER_NAMES: Final = (".ssl.principal.mapping.rules", ".sasl.kerberos.principal.to.local.rules")
+_MAKE_USER_NAMES: Final = ("ssl.principal.mapping.rules", "sasl.kerberos.principal.to.local.rules")
 BACKGROUND: Final = "background.threads"
 LISTS_OF_LISTENERS: Final = frozenset({"advertised.listeners", "listeners"})
-_LISTENERS: Final = LISTS_OF_LISTENERS | {"listener.security.protocol.map"}
+_OF_RENEWALS: Final = (
+    *KERBEROS_RENEWAL,
+    "sasl.login.refresh.buffer.seconds",
+    "sasl.login.refresh.min.period.seconds",
+    "sasl.login.refresh.window.factor",
+    "sasl.login.refresh.window.jitter",
+)
+_SECURITY: Final = frozenset(
+    {
+        *_OF_RENEWALS,
+        "principal.builder.class",
+        "sasl.enabled.mechanisms",
+        "sasl.jaas.config",
+        "sasl.kerberos.principal.to.local.rules",
+        "sasl.kerberos.service.name",
+        "sasl.mechanism.inter.broker.protocol",
+        "ssl.cipher.suites",
+        "ssl.client.auth",
+        "ssl.enabled.protocols",
+        "ssl.endpoint.identification.algorithm",
+        "ssl.engine.factory.class",
+        "ssl.keymanager.algorithm",
+        "ssl.protocol",
+        "ssl.provider",
+        "ssl.secure.random.implementation",
+        "ssl.trustmanager.algorithm",
+    }
+)
+"""As in Apache Kafka, these may change for all of a broker's listeners at once. Keys and stores need a prefix."""
+_LISTENERS: Final = LISTS_OF_LISTENERS | _SECURITY | {"listener.security.protocol.map"}
 
 _OTHER_THREADS: Final = "Barnabas has no such threads: one serves all connections, and those for disks come and go"
 WITHOUT_EFFECT: Final = {
@@ -60,6 +90,7 @@ WITHOUT_EFFECT: Final = {
     "num.network.threads": _OTHER_THREADS,
     "num.recovery.threads.per.data.dir": "it is read from the broker's file, and only at startup",
     "num.replica.fetchers": "a broker has one connection to each leader that it follows",
+    **dict.fromkeys(KERBEROS_RENEWAL, NO_KERBEROS_RENEWAL),
 }
 """Apache Kafka can change these at runtime. Here a change has no effect, for the reasons given."""
 
@@ -73,12 +104,12 @@ def is_changeable(name: str) -> bool:
 
 def _is_spare(name: str) -> bool:
     """Whether a listener's setting may have no effect yet, because it only works together with other settings."""
-    return ".ssl.truststore." in name or name.endswith(".num.network.threads")
+    return ".ssl.truststore." in name or name.endswith((".num.network.threads", ".sasl.kerberos.service.name", *_OF_RENEWALS))
 
 
 def _may_be_provided(name: str) -> bool:
     """Whether a request may take this setting from a config provider. Addresses and user names become public."""
-    return name.startswith(OF_LISTENER) and not name.endswith(_MAKE_USER_NAMES)
+    return (name.startswith(OF_LISTENER) or name == "sasl.jaas.config") and not name.endswith(_MAKE_USER_NAMES)
 
 
 def is_limit(name: str) -> bool:
@@ -174,6 +205,7 @@ class ChangeableSettings:
         if public := [name for name in provided if not _may_be_provided(name)]:
             raise SettingsError([f"{name}: a request cannot take this from a config provider" for name in public])
         settings = self._settings.requested(values, apart=apart)
+        check_security_values(settings)
         if not provided:
             return settings, part.prepare(settings)
         try:

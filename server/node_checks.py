@@ -27,6 +27,7 @@ from barnabas.server.log_dirs import log_directories
 from barnabas.server.principal import ANONYMOUS
 from barnabas.server.quorum_config import bootstrap_servers
 from barnabas.server.role_settings import Role
+from barnabas.server.security_settings import check_controllers_login, check_security_at_start, check_security_values
 from barnabas.server.setting_rules import HEARTBEATS, OF_BOTH_ROLES, OF_BROKERS, UNWISE
 from barnabas.server.settings import Settings, SettingsError
 
@@ -51,6 +52,9 @@ def check_node(settings: Settings, role: Role) -> None:
         lambda: _check_voters(settings, role),
         lambda: _raise(_rules_broken(settings, role)),
         lambda: _raise(_security_missing(settings)),
+        lambda: check_security_values(settings),
+        lambda: check_security_at_start(settings, role),
+        lambda: check_controllers_login(settings, len(settings.list("controller.quorum.voters")) if role == "controller" else 0),
         lambda: _check_authorizer(settings, role),
         lambda: _check_test_controls(settings),
         lambda: _raise(_nobody_served(settings, role)),

@@ -6,12 +6,12 @@ import pytest
 
 from barnabas.registry.settings import node_settings, read_settings, security_of_store
 
-STORE = {"kafkastore.bootstrap.servers": "PLAINTEXT://one:9092,SASL_SSL://two:9093"}
+STORE = {"kafkastore.bootstrap.servers": "PLAINTEXT://one:9092,two:9093"}
 
 
 def test_a_file_of_confluents_registry_is_understood() -> None:
     given = {
-        **STORE,
+        "kafkastore.bootstrap.servers": "PLAINTEXT://one:9092,SASL_SSL://two:9093",
         "listeners": "https://0.0.0.0:8085",
         "kafkastore.security.protocol": "SASL_SSL",
         "kafkastore.timeout.ms": "500",
