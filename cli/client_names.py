@@ -33,13 +33,15 @@ _MEANT: Final = {
 _CHECKED_LATER: Final = ("security.", "sasl.", "ssl.", "config.providers.", "schema.registry.ssl.")
 _FIRST_WORDS: Final = frozenset(
     """
-    acks allow api auto basic batch bearer broker buffer check client compression connections consume coordinator debug
-    default delivery enable exclude fetch group heartbeat interceptor internal isolation key linger log log_level max
-    message metadata metric metrics offset partition partitioner queue queued receive reconnect request retries retry
-    schema send session share socket statistics sticky topic transaction transactional value
+    acks allow api auto basic batch bearer buffer check client compression connections consume coordinator debug default
+    delivery enable exclude fetch group heartbeat interceptor internal isolation key linger log log_level max message
+    metadata metric metrics offset partition partitioner queue queued receive reconnect request retries retry schema
+    send session share socket statistics sticky topic transaction transactional value
     """.split()  # noqa: SIM905 - a list would take a line for each
 )
 """How the other settings of Java's and librdkafka's clients begin."""
+_OTHERS: Final = ("bootstrap.resolve.", "broker.address.", "broker.version.")
+_VERIFY: Final = "enable.ssl.certificate.verification"
 _SECURE: Final = ("SSL", "SASL_SSL", "SASL_PLAINTEXT")
 _RESEMBLANCE: Final = 0.85
 
@@ -61,7 +63,7 @@ def bootstrap_of(path: Path, values: Mapping[str, str]) -> str | None:
 
 def check_names(path: Path, values: Mapping[str, str]) -> list[str]:
     """Raise UsageError for a misspelt setting that says where or how to connect. Returns warnings."""
-    unknown = [name for name in values if name not in _CONNECTING and not name.startswith(_CHECKED_LATER)]
+    unknown = [name for name in values if name not in _CONNECTING and not name.startswith((*_CHECKED_LATER, *_OTHERS))]
     for name in unknown:
         meant = _meant(name, values)
         if meant is not None and values.get(meant) != values[name]:
@@ -81,6 +83,8 @@ def _meant(name: str, values: Mapping[str, str]) -> str | None:
 
 
 def _warnings(path: Path, values: Mapping[str, str], unknown: list[str]) -> Iterator[str]:
+    if values.get(_VERIFY, "").lower() == "false":
+        yield f"{path}: ignoring {_VERIFY}=false; certificates are always verified"
     missing = [] if values.get(BOOTSTRAP) or values.get(_BROKER_LIST) else [BOOTSTRAP]
     if missing and BOOTSTRAP in values:
         yield f"{path}: {BOOTSTRAP} is empty"

@@ -36,7 +36,7 @@ _IN_SETTING: Final = rf"{_SPACE}|{_QUOTED}|(?P<word>[{_LETTERS}][{_LETTERS}0-9.-
 _IN_FILE: Final = rf"{_SPACE}|{_QUOTED}|(?P<word>[{_LETTERS}*][{_LETTERS}*0-9.-]*)|."
 _LENIENT: Final = (
     r"""(?P<space>\s+)|(?P<quote>["'])(?P<quoted>(?:\\.|(?!(?P=quote))[^\\])*)(?P=quote)"""
-    r"""|(?P<word>(?<==)[^\s;"']+|\w[\w.@-]*(?=\s*=)|[^\s;"'=]+)|."""
+    r"""|(?P<word>(?:(?<==)|(?<==\s))[^\s;"']+|[^\s;"'=]+)|."""
 )
 """For settings that Java refuses only because a name or value has no quotes: `password=123`, `keyTab=/etc/keytab`."""
 _ESCAPE: Final = re.compile(r"\\([0-3][0-7]{2}|[0-7]{1,2}|.)", re.DOTALL)
