@@ -19,6 +19,7 @@ BARNABAS_BOOTSTRAP, BARNABAS_PROFILE, the file's `profile`, the cluster that `ba
 from __future__ import annotations
 
 import os
+import sys
 import tomllib
 from collections.abc import Mapping
 from dataclasses import field
@@ -206,7 +207,9 @@ def read_client_properties(path: Path) -> Settings:
     """The access to a cluster that a Kafka client properties file describes.
 
     Settings for producers, consumers and the like are ignored. Security settings never are: see `security_properties`.
+    For misspelt names, see `client_names`.
     """
+    from barnabas.cli.client_names import bootstrap_of, check_names
     from barnabas.server.properties import read_properties
 
     try:
@@ -216,9 +219,12 @@ def read_client_properties(path: Path) -> Settings:
     if malformed:
         raise UsageError(f"{path}, line {malformed[0].place}: {malformed[0].reason}")
     values = _resolved(path, {entry.name: entry.value.strip() for entry in properties})
+    bootstrap = bootstrap_of(path, values)
+    for warning in check_names(path, values):
+        print(f"barnabas: {warning}", file=sys.stderr)
     ms = _milliseconds(path, values, "default.api.timeout.ms") or _milliseconds(path, values, "request.timeout.ms")
     return Settings(
-        values.get("bootstrap.servers") or None,
+        bootstrap,
         None if ms is None else ms / 1000,
         values.get("client.id") or None,
         _security(path, values),

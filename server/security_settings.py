@@ -19,7 +19,7 @@ _MECHANISMS: Final = ("plain", "scram-sha-256", "scram-sha-512", "oauthbearer", 
 _SECURITY: Final = (
     *("sasl.", "security.", "delegation.", "principal.", "authorizer.", "super.users", "allow.everyone."),
     *("connections.max.reauth.ms", "connection.failed.authentication.", "early.start.listeners"),
-    *("alter.config.policy.", "create.topic.policy.", "client.quota.callback."),
+    *("listener.security.", "alter.config.policy.", "create.topic.policy.", "client.quota.callback."),
 )
 
 _SERVER_HANDLER: Final = "sasl.server.callback.handler.class"
@@ -44,7 +44,11 @@ _BUILT_IN: Final[Mapping[str, tuple[str, ...]]] = {
         "OAuthBearerUnsecuredLoginCallbackHandler",
     ),
     "sasl.login.class": ("DefaultLogin", "KerberosLogin", "OAuthBearerRefreshingLogin"),
-    "sasl.oauthbearer.jwt.retriever.class": ("DefaultJwtRetriever", "ClientCredentialsJwtRetriever", "FileJwtRetriever"),
+    "sasl.oauthbearer.jwt.retriever.class": (
+        "DefaultJwtRetriever",
+        "ClientCredentialsJwtRetriever",
+        "FileJwtRetriever",
+    ),
     "sasl.oauthbearer.jwt.validator.class": ("DefaultJwtValidator", "BrokerJwtValidator"),
     _SERVER_HANDLER: tuple(name for names in _SERVER_HANDLERS.values() for name in names),
     "security.providers": (),
@@ -123,7 +127,7 @@ def _wrong_value(settings: Settings, name: str) -> str | None:
         known = _BUILT_IN[setting]
         if setting == _SERVER_HANDLER and mechanism:
             known = _SERVER_HANDLERS[mechanism.partition("-")[0]]
-        package, _, own = text.rpartition(".")
+        package, _, own = text.removeprefix("class ").rpartition(".")
         if own not in known or (package and not package.startswith("org.apache.kafka.")):
             instead = f"; it has only Kafka's own {', '.join(known)}" if known else ""
             return f"Barnabas cannot run Java classes such as {given.reference or text}{instead}"
@@ -142,7 +146,7 @@ def _is_default(settings: Settings, name: str) -> bool:
 
 
 def _unread(settings: Settings, role: str) -> Iterator[tuple[str, str | None]]:
-    links = {each: "sasl.mechanism.controller.protocol" for each in controller_listener_names(settings)[:1]}
+    links = dict.fromkeys(controller_listener_names(settings)[:1], "sasl.mechanism.controller.protocol")
     if role == "broker":
         links[inter_broker_listener(settings)] = "sasl.mechanism.inter.broker.protocol"
     with_kerberos = {

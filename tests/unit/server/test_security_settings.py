@@ -45,7 +45,7 @@ NODE = {
     "sasl.oauthbearer.expected.issuer": "issuer",
     "sasl.oauthbearer.expected.audience": "kafka",
 }
-OTHER = {"BOOLEAN": "true", "DOUBLE": "0.6", "CLASS": "com.example.Mine", "INT": "77", "LONG": "77", "SHORT": "77"}
+OTHER = {"BOOLEAN": "true", "DOUBLE": "0.6", "CLASS": "com.example.Mine", "INT": "177", "LONG": "177", "SHORT": "177"}
 SPECIAL = {
     "sasl.jaas.config": 'OAuthBearerLoginModule required scope="other";',
     "sasl.enabled.mechanisms": "OAUTHBEARER,SCRAM-SHA-256",
@@ -86,9 +86,9 @@ def started(changes):
     for role, settings in parts.items():
         check_node(settings, role)
     broker, controller = parts["broker"], parts["controller"]
-    config = controller_config(controller, "id")
+    tokens = controller_config(controller, "id").tokens
     links = [network_to(listener, broker, None).credentials for listener in ("OUTER", "CONTROLLER")]
-    return state([Logins(broker, "OUTER"), links, authorizer(broker), config])
+    return state([Logins(broker, "OUTER"), links, authorizer(broker), tokens])
 
 
 @pytest.mark.parametrize("prefix", ["", "listener.name.outer.", "listener.name.outer.oauthbearer."])
