@@ -41,7 +41,7 @@ class Struct:
     __hash__ = None  # type: ignore[assignment]
 
     def __repr__(self) -> str:
-        fields = ", ".join(f"{field[0]}={_short(getattr(self, field[0]))}" for field in self.FIELDS)
+        fields = ", ".join(f"{field[0]}={_short(field[0], getattr(self, field[0]))}" for field in self.FIELDS)
         return f"{type(self).__name__}({fields})"
 
 
@@ -70,8 +70,9 @@ class ResponseMessage(Message):
     API_KEY: ClassVar[ApiKey]
 
 
-def _short(value: object) -> str:
-    if isinstance(value, bytes | bytearray | memoryview) and len(value) > 32:
+def _short(name: str, value: object) -> str:
+    is_secret = name in ("auth_bytes", "salted_password", "hmac")
+    if isinstance(value, bytes | bytearray | memoryview) and (len(value) > 32 or is_secret):
         return f"<{len(value)} bytes>"
     if isinstance(value, memoryview):
         return repr(bytes(value))

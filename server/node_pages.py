@@ -7,6 +7,7 @@ from typing import Final
 
 from barnabas.server.http import Answer, Handler, HttpRequest, json_answer, text_answer
 from barnabas.server.metrics import Metrics
+from barnabas.server.provided_values import hidden, hidden_within
 
 _PROMETHEUS: Final = "text/plain; version=0.0.4; charset=utf-8"
 
@@ -23,7 +24,7 @@ def node_pages(
     """
 
     def ready() -> Answer:
-        lacks = list(missing())
+        lacks = [hidden(reason) for reason in missing()]
         return json_answer(503 if lacks else 200, {"ready": not lacks, "missing": lacks})
 
     async def metrics_page() -> Answer:
@@ -33,7 +34,7 @@ def node_pages(
         "/metrics": metrics_page,
         "/health/live": lambda: json_answer(200, {"live": True}),
         "/health/ready": ready,
-        "/status": lambda: json_answer(200, status()),
+        "/status": lambda: json_answer(200, hidden_within(status())),
     }
 
 

@@ -19,6 +19,7 @@ import trio
 
 from barnabas.net.descriptors import raise_limit
 from barnabas.server import logging
+from barnabas.server.definitions import node_definitions
 from barnabas.server.failure import NodeFailure, cause_of
 from barnabas.server.metrics import Metrics
 from barnabas.server.probes import CollectorPauses, LoopDelay, add_probe_metrics, freeze_collector
@@ -90,6 +91,8 @@ def run_process(main: Callable[[NodeProcess], Awaitable[None]], settings: Settin
         return report(error)
     for reason in settings.ignored:
         log.warning("variable ignored", reason=reason)
+    if exposed := passwords_in_arguments(settings):
+        log.warning("other users can see passwords in --override; put them in a file", settings=exposed)
     try:
         trio.run(_run, main, settings, impatience)
     except BaseException as error:  # noqa: BLE001 - the process exits here, and `report` says why
@@ -98,6 +101,15 @@ def run_process(main: Callable[[NodeProcess], Awaitable[None]], settings: Settin
         impatience.end()
         writer.close()
     return EXIT_STOPPED
+
+
+def passwords_in_arguments(settings: Settings) -> list[str]:
+    """The secret settings whose values are on the command line, where `ps` shows them."""
+    names = [name for name, given in settings.given.items() if given.place == "--override" and given.reference is None]
+    if not names:
+        return []
+    secrets = tuple(f".{name}" for name, definition in node_definitions().items() if definition.secret)
+    return [name for name in names if f".{name}".endswith(secrets)]
 
 
 class _Impatience:

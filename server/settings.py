@@ -6,6 +6,7 @@ Each is reported on its own line, with its location. `unread` lists the settings
 
 from __future__ import annotations
 
+import re
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain, starmap
@@ -37,6 +38,8 @@ CONFIG_PROVIDERS: Final = "config.providers"
 # Kafka checks only the prefix of these names. The rest is the name of a listener, a mechanism, or a plugin's own
 # setting.
 _OPEN_PREFIXES: Final = ("listener.name.", "config.providers.", "rsm.config.", "rlmm.config.")
+_PART_OF_A_KEY: Final = re.compile(r"[A-Za-z0-9+/]{20,}")
+"""A line of base64, which must not be quoted."""
 
 
 class SettingsError(Exception):
@@ -335,6 +338,8 @@ def _illegal(entry: Given, definition: Definition, error: ValueError) -> str:
 
 
 def _unknown(name: str, definitions: Mapping[str, Definition]) -> str:
+    if _PART_OF_A_KEY.fullmatch(name):
+        return "this line is not a setting; in a value of several lines, each but the last ends with a backslash"
     from difflib import get_close_matches  # rarely needed, and starting should be quick
 
     nearest = get_close_matches(name, definitions, n=1, cutoff=0.6)

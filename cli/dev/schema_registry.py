@@ -27,10 +27,11 @@ def write_registry_files(layout: Layout, access: ClientAccess | None) -> list[st
     }
     if access is not None:
         settings |= _protection(layout, access)
-    registry.directory.mkdir(mode=0o700, exist_ok=True)  # in a secure cluster, the settings contain a password
+    registry.directory.mkdir(mode=0o700, exist_ok=True)
     lines = [f"# {registry.name} of the development cluster; written at each start of `barnabas dev`"]
     lines += [f"{name}={value}" for name, value in settings.items()]
     write_whole(registry.config_file, "\n".join(lines) + "\n")
+    registry.config_file.chmod(0o600)  # in a secure cluster, the settings contain a password
     elsewhere = f"from elsewhere: schema.registry.url=http://{layout.host}:{registry.port}"
     return [f"schema.registry.url={layout.registry_url}", *([] if layout.host is None else [elsewhere])]
 

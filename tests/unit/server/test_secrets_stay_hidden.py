@@ -1,0 +1,37 @@
+"""Secrets stay out of the places that are less protected than their files."""
+
+from __future__ import annotations
+
+import pytest
+
+from barnabas.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
+from barnabas.server.metrics import Metrics
+from barnabas.server.node_pages import node_pages
+from barnabas.server.process import passwords_in_arguments
+from barnabas.server.provided_values import note_provided
+from barnabas.server.settings import Settings, SettingsError
+
+
+def test_a_key_whose_lines_lack_their_backslashes_is_not_quoted(tmp_path):
+    file = tmp_path / "server.properties"
+    file.write_text("ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0w+wIB/QQg\n")
+    with pytest.raises(SettingsError, match=":2: this line is not a setting") as failed:
+        Settings.load(file)
+    assert "MIGH" not in str(failed.value)
+
+
+def test_a_login_does_not_show_its_password():
+    assert "hunter2" not in repr(SaslAuthenticateRequest(auth_bytes=b"\0alice\0hunter2"))
+
+
+def test_pages_do_not_show_provided_values():
+    note_provided("${env:A}", "hunter2")
+    pages = node_pages(Metrics(), lambda: ["hunter2 is refused"], lambda: {"reasons": ["hunter2 is refused"]})
+    for path in ("/health/ready", "/status"):
+        assert b"${env:A} is refused" in pages[path]().body
+
+
+def test_passwords_on_the_command_line_are_found():
+    names = ["ssl.key.password", "listener.name.a.plain.sasl.jaas.config"]
+    settings = Settings.load(None, overrides=[f"{name}=1" for name in (*names, "node.id")])
+    assert passwords_in_arguments(settings) == names
