@@ -18,6 +18,7 @@ from barnabas.client.errors import ClientError, ConfigurationError, SchemaRegist
 from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.server.logging import get_logger
+from barnabas.server.provided_values import hidden
 from barnabas.server.settings import Settings, SettingsError
 
 if TYPE_CHECKING:
@@ -102,7 +103,7 @@ class SchemaChecks:
                         continue
                     return wrong(claim, place)
                 except ClientError as error:
-                    reason = str(error)
+                    reason = hidden(str(error))  # producers get it
             log.warning("schema registry cannot be asked", schema=claim.id, topic=claim.topic, reason=reason)
             # All clients retry after this error without looking for another leader first.
             text = f"The schema registry does not say what schema {claim.id} is: {reason}"

@@ -147,11 +147,13 @@ class AuditLog:
         """Wrap the handler so that it logs a line for each request that changes the cluster."""
         if key not in ACTS and key not in SOMETIMES_ACTS:
             return handler
-        is_act = SOMETIMES_ACTS.get(key, lambda _: True)
+        is_act = SOMETIMES_ACTS.get(key)
 
         def begin(request: Request[Any]) -> Callable[[Any], None]:
             is_forwarded = request.principal is not request.connection.principal  # then the broker logs it
-            return self._begin_act(request) if not is_forwarded and is_act(request) else lambda _: None
+            if is_forwarded or (is_act is not None and not is_act(request)):
+                return lambda _: None
+            return self._begin_act(request)
 
         async def handle_soon(request: Request[Any]) -> None:
             end = begin(request)
