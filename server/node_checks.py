@@ -54,7 +54,7 @@ def check_node(settings: Settings, role: Role) -> None:
         lambda: _raise(_security_missing(settings)),
         lambda: check_security_values(settings),
         lambda: check_security_at_start(settings, role),
-        lambda: check_controllers_login(settings, len(settings.list("controller.quorum.voters")) if role == "controller" else 0),
+        lambda: check_controllers_login(settings, _controllers(settings) if role == "controller" else 0),
         lambda: _check_authorizer(settings, role),
         lambda: _check_test_controls(settings),
         lambda: _raise(_nobody_served(settings, role)),
@@ -153,6 +153,11 @@ def _check_controllers(settings: Settings) -> None:
         if security_protocol(settings, name) is None:
             text = f"{name} is not in listener.security.protocol.map"
             raise SettingsError([f"{place}: controller.listener.names: {text}"])
+
+
+def _controllers(settings: Settings) -> int:
+    """How many controllers the settings name."""
+    return len(settings.list("controller.quorum.voters") or settings.list("controller.quorum.bootstrap.servers"))
 
 
 def _check_quorum(settings: Settings) -> None:

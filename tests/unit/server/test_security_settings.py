@@ -149,6 +149,8 @@ def test_only_a_single_controller_can_use_scram():
     started(scram)
     with pytest.raises(SettingsError, match="controllers cannot log in to each other with SCRAM-SHA-512"):
         started(scram | {"controller.quorum.voters": "1@127.0.0.1:9093,2@127.0.0.1:9094"})
+    with pytest.raises(SettingsError, match="controllers cannot log in to each other"):
+        started(scram | {"controller.quorum.voters": None, "controller.quorum.bootstrap.servers": "a:9093,b:9093"})
 
 
 @pytest.mark.parametrize(("lifetime", "reuse"), [(3600, 2970), (1000, 700), (370, 70), (100, 82.5)])
