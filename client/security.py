@@ -1,16 +1,15 @@
 """A client's settings for TLS and SASL, under Kafka's names.
 
 As in other Python clients, `ssl_cafile` is Kafka's truststore, and `ssl_certfile` and `ssl_keyfile` are its keystore.
-Each is a PEM file, a PKCS12 store of Java, or PEM text itself.
+Each is a PEM file, a JKS or PKCS12 store of Java, or PEM text itself.
 """
 
 from __future__ import annotations
 
-from contextlib import ExitStack
-from typing import TYPE_CHECKING, Any, Final, Literal, TypedDict, get_args
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final, Literal, TypedDict, get_args
 
 from barnabas.client.errors import ConfigurationError
-from barnabas.client.pem import NotPem, as_file, is_pem, read_pem
 from barnabas.protocol.dataclass import dataclass
 
 if TYPE_CHECKING:
@@ -30,7 +29,9 @@ class SecuritySettings(TypedDict, total=False):
     ssl_cafile: a file with the certificate authorities that you trust, by default those of the system.
     ssl_certfile, ssl_keyfile, ssl_key_password: files with your certificate chain and its key, for brokers that ask for
         them. Both may be in one file.
-    ssl_ca_password: opens `ssl_cafile`, if that is a PKCS12 store.
+    ssl_ca_password: opens `ssl_cafile`, if that is a store of Java.
+    ssl_keystore_password: opens `ssl_certfile`, if that is a store of Java whose password differs from its key's.
+    ssl_enabled_protocols, ssl_cipher_suites: the versions of TLS and the cipher suites to allow, under Java's names.
     ssl_check_hostname: whether a broker's certificate must match the host name.
     sasl_mechanism, sasl_username, sasl_password: the login.
     sasl_kerberos_service_name, sasl_kerberos_keytab, sasl_kerberos_principal: for GSSAPI. Without a keytab, the tickets
@@ -49,7 +50,10 @@ class SecuritySettings(TypedDict, total=False):
     ssl_certfile: str | None
     ssl_keyfile: str | None
     ssl_key_password: str | None
+    ssl_keystore_password: str | None
     ssl_check_hostname: bool
+    ssl_enabled_protocols: str | Sequence[str] | None
+    ssl_cipher_suites: str | Sequence[str] | None
     sasl_mechanism: str
     sasl_username: str | None
     sasl_password: str | None
@@ -105,58 +109,19 @@ def _check_use(settings: SecuritySettings, prefix: str, used: bool, protocols: s
 
 
 def _context(settings: SecuritySettings) -> ssl.SSLContext:
-    import ssl
+    from barnabas.client.tls.contexts import client_context
+    from barnabas.client.tls.settings import TlsMistake
 
     context = settings.get("ssl_context")
     if context is not None:
         if others := [name for name in settings if name.startswith("ssl_") and name != "ssl_context"]:
             raise ConfigurationError(f"{others[0]} cannot be used with ssl_context: set it in the context")
         return context
-    with ExitStack() as copies:
-        authorities = _file(settings, "ssl_cafile", copies, settings.get("ssl_ca_password"))
-        password = settings.get("ssl_key_password")
-        certificate = _file(settings, "ssl_certfile", copies, password)
-        key = _file(settings, "ssl_keyfile", copies, password)
-        if key is not None and certificate is None:
-            raise ConfigurationError("ssl_keyfile without ssl_certfile")
-        try:
-            context = ssl.create_default_context(cafile=authorities)
-        except (ssl.SSLError, OSError) as error:
-            raise ConfigurationError(f"ssl_cafile={_shown(settings.get('ssl_cafile'))}: {error}") from None
-        if certificate is not None:
-            try:
-                context.load_cert_chain(certificate, key, password or _no_password)
-            except (ssl.SSLError, OSError) as error:
-                files = f"{_shown(settings.get('ssl_certfile'))}, ssl_keyfile={_shown(settings.get('ssl_keyfile'))}"
-                raise ConfigurationError(f"ssl_certfile={files}: {error}") from None
-    context.check_hostname = settings.get("ssl_check_hostname", True)
-    return context
-
-
-def _file(settings: SecuritySettings, name: str, copies: ExitStack, password: str | None) -> str | None:
-    """A PEM file that OpenSSL can read: the user's file, or a copy that lasts as long as `copies`."""
-    path: Any = settings.get(name)
-    if path is None:
-        return None
-    if is_pem(str(path)):
-        return copies.enter_context(as_file(path))
     try:
-        text, is_readable = read_pem(path, password)
-    except OSError as error:
-        raise ConfigurationError(f"{name}={path}: {error.strerror}") from None
-    except NotPem as error:
-        raise ConfigurationError(f"{name}={path} {error}") from None
-    return str(path) if is_readable else copies.enter_context(as_file(text))
-
-
-def _shown(value: str | None) -> str | None:
-    """The value as error messages show it. They must never contain the text of a key."""
-    return "(PEM text)" if value is not None and is_pem(str(value)) else value
-
-
-def _no_password() -> str:
-    """Otherwise OpenSSL would ask for the password on the terminal."""
-    raise ConfigurationError("the key is encrypted: give ssl_key_password")
+        return client_context(settings)
+    except TlsMistake as error:
+        is_source = error.setting.endswith("file")  # then the reason begins with the value
+        raise ConfigurationError(f"{error.setting}{'=' if is_source else ': '}{error.reason}") from None
 
 
 def _credentials(settings: SecuritySettings) -> Credentials:

@@ -15,7 +15,7 @@ import os
 import ssl
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Final, TypeAlias, cast
+from typing import Any, Final, cast
 
 from barnabas.net.addresses import host_port_text
 from barnabas.net.transport import BACKLOG, Listener, Network, TlsError, Transport
@@ -25,7 +25,6 @@ _PIECE: Final = 16 * 1024
 """The most that one TLS record holds."""
 _READ_BYTES: Final = 64 * 1024
 _OTHER_PROTOCOL: Final = ("WRONG_VERSION_NUMBER", "HTTP_REQUEST", "RECORD_LAYER_FAILURE", "UNEXPECTED_MESSAGE")
-Subject: TypeAlias = tuple[tuple[tuple[str, str], ...], ...]
 
 
 class SaidNothing(ConnectionAbortedError):
@@ -35,7 +34,18 @@ class SaidNothing(ConnectionAbortedError):
 class TlsTransport:
     """One connection, encrypted after its `handshake`. `TlsNetwork.connect` does the handshake."""
 
-    __slots__ = ("_incoming", "_outgoing", "_promised", "_read", "_ssl", "_unsent", "below", "local", "peer")
+    __slots__ = (
+        "_incoming",
+        "_is_verified",
+        "_outgoing",
+        "_promised",
+        "_read",
+        "_ssl",
+        "_unsent",
+        "below",
+        "local",
+        "peer",
+    )
 
     def __init__(
         self, below: Transport, context: ssl.SSLContext, server_name: str | None, *, server_side: bool = False
@@ -47,6 +57,7 @@ class TlsTransport:
         self._incoming: Final = ssl.MemoryBIO()
         self._outgoing: Final = ssl.MemoryBIO()
         self._ssl: Final = context.wrap_bio(self._incoming, self._outgoing, server_side, server_name)
+        self._is_verified = False
         self._unsent = memoryview(b"")  # encrypted, and not yet taken by the transport below
         self._promised = 0  # bytes in `_unsent` that `send_nowait` has not counted yet
         self._read: Final = memoryview(bytearray(_READ_BYTES))
@@ -74,14 +85,22 @@ class TlsTransport:
                 reason = _reason_for_client if self._ssl.server_side else _reason
                 raise TlsError(reason(error)) from None
             else:
+                self._is_verified = True
                 await self._flush()
                 return
 
     @property
-    def subject(self) -> Subject | None:
-        """The subject of the peer's certificate, if the peer presented a trusted one."""
-        certificate = self._ssl.getpeercert()
-        return cast("Subject", certificate["subject"]) if certificate else None
+    def certificate(self) -> bytes | None:
+        """The peer's certificate in DER, if the peer presented a trusted one."""
+        return self._ssl.getpeercert(binary_form=True)
+
+    @property
+    def verified_chain(self) -> list[bytes]:
+        """The certificates that this handshake has verified, in DER. A resumed session has none."""
+        if not self._is_verified:
+            return []
+        inner = cast("Any", self._ssl)._sslobj  # the method is public only from Python 3.13 on
+        return [ssl.PEM_cert_to_DER_cert(each.public_bytes()) for each in inner.get_verified_chain() or ()]
 
     # -- in ------------------------------------------------------------------------------------------------------
 
@@ -224,6 +243,10 @@ def _reason_for_client(error: ssl.SSLError) -> str:
         return "the client does not speak TLS, which this port speaks"
     if reason == "PEER_DID_NOT_RETURN_A_CERTIFICATE":
         return "the client shows no certificate, which ssl.client.auth requires"
+    if reason == "NO_SHARED_CIPHER":
+        return "the client offers no cipher suite that this port allows (ssl.cipher.suites)"
+    if reason == "UNSUPPORTED_PROTOCOL":
+        return "the client offers no version of TLS that this port allows (ssl.enabled.protocols)"
     text = reason.lower().replace("_", " ")
     return f"the client refuses the certificate of this port: {text}" if "alert" in text else f"TLS failed: {text}"
 

@@ -8,7 +8,7 @@ listener stops accepting, and its connections close once their open requests are
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable, Container, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from math import inf
@@ -93,7 +93,9 @@ class Server:
         """The listeners that are open. During a change, this includes some that are about to close."""
         self._room: Final = Room(settings, _names(self._wanted), inter_broker_listener(settings))
         self._complaints: Final = Complaints()
-        self._tls = _tls_listeners(settings, self._wanted, self._complaints)
+        self._tls = _tls_listeners(settings, self._wanted, self._complaints, {})
+        for tls in self._tls.values():
+            tls.log_warnings()
         self._logins = self._new_logins(settings, self._wanted)
         self._contexts: Final[dict[str, ConnectionContext]] = {}
         self._host_name = ""
@@ -136,7 +138,8 @@ class Server:
                 text = f"{each.name} has {protocols[each.name]}; add a listener of another name for {each.protocol}"
                 raise SettingsError([f"listener.security.protocol.map: {text}"])
         advertised_listeners(settings, {}, "localhost")
-        tls, logins = _tls_listeners(settings, wanted, self._complaints), self._new_logins(settings, wanted)
+        tls = _tls_listeners(settings, wanted, self._complaints, self._tls)
+        logins = self._new_logins(settings, wanted)
         limit = self._room.prepare(settings, _names(wanted))
 
         def take_over() -> None:
@@ -149,9 +152,11 @@ class Server:
         return take_over
 
     async def try_listeners(self, settings: Settings) -> None:
-        """SettingsError if a listener of these settings could not be opened now."""
+        """SettingsError if a listener of these settings could not be opened now, or would get an unfit certificate."""
         own_ports = {endpoint.port for endpoint in self.endpoints}
         for address in listeners(settings):
+            if address.name in self._tls:
+                self._tls[address.name].check_request(settings)
             if address not in self._open and address.port not in own_ports:
                 try:
                     listener = await self._network.listen(address.host, address.port)
@@ -347,14 +352,14 @@ def _names(addresses: Iterable[ListenerAddress]) -> list[str]:
 
 
 def _tls_listeners(
-    settings: Settings, endpoints: Sequence[ListenerAddress], complaints: Complaints
+    settings: Settings, endpoints: Sequence[ListenerAddress], complaints: Complaints, before: Mapping[str, TlsListener]
 ) -> dict[str, TlsListener]:
     names = [endpoint.name for endpoint in endpoints if endpoint.protocol.endswith("SSL")]
     if not names:
         return {}
     from barnabas.server.tls import TlsListener  # most nodes need no cryptography
 
-    return {name: TlsListener(settings, name, complaints) for name in names}
+    return {name: TlsListener(settings, name, complaints, before.get(name)) for name in names}
 
 
 def _logins(

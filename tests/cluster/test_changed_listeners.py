@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -54,10 +55,10 @@ async def sees(network: Network, port: int, expected: dict[int, int] | None) -> 
             await trio.sleep(0.02)
 
 
-def certificate(directory: Path, network: Network) -> tuple[str, Network]:
+def certificate(directory: Path, network: Network, end: datetime | None = None) -> tuple[str, Network]:
     """A file for the broker, and the network of clients that trust its authority alone."""
     authority, file = trustme.CA(), directory / f"{len([*directory.iterdir()])}.pem"
-    authority.issue_cert(HOST).private_key_and_cert_chain_pem.write_to_path(file)
+    authority.issue_cert(HOST, not_after=end).private_key_and_cert_chain_pem.write_to_path(file)
     trusted = authority.cert_pem.bytes().decode()
     return str(file), TlsNetwork(network, ssl.create_default_context(cadata=trusted))
 
@@ -69,6 +70,7 @@ async def test_a_listener_with_tls_comes_changes_its_certificate_and_goes(tmp_pa
         both = f"PLAINTEXT://{HOST}:{plain[1]},SECURE://{HOST}:{port}"
         network = cluster.network
         (before, trusting_before), (after, trusting_after) = [certificate(tmp_path, network) for _ in range(2)]
+        expired, _ = certificate(tmp_path, network, datetime.now(UTC) - timedelta(days=1))
 
         error, reason = await alter(cluster, listeners=both, listener_security_protocol_map=PROTOCOLS)
         assert error is ErrorCode.INVALID_REQUEST
@@ -83,7 +85,15 @@ async def test_a_listener_with_tls_comes_changes_its_certificate_and_goes(tmp_pa
         await sees(trusting_before, port, {1: port})
         assert await brokers_at(network, plain[2]) == plain
 
-        assert await alter(cluster, **{key: after}) == (ErrorCode.NONE, None)
+        error, reason = await alter(cluster, **{key: after})
+        assert error is ErrorCode.INVALID_REQUEST
+        assert "ssl.allow.dn.changes=true allows that" in str(reason)
+        allowed = {"listener_name_secure_ssl_allow_dn_changes": "true"}
+        error, reason = await alter(cluster, **allowed, **{key: expired})
+        assert error is ErrorCode.INVALID_REQUEST
+        assert "the certificate expired on" in str(reason)
+        await sees(trusting_before, port, {1: port})
+        assert await alter(cluster, **allowed, **{key: after}) == (ErrorCode.NONE, None)
         await sees(trusting_after, port, {1: port})
 
         await cluster.stop(cluster.brokers[1])
@@ -94,7 +104,7 @@ async def test_a_listener_with_tls_comes_changes_its_certificate_and_goes(tmp_pa
         error, reason = await alter(cluster, listeners=f"SECURE://{HOST}:{port}")
         assert error is ErrorCode.INVALID_REQUEST
         assert "none is called PLAINTEXT" in str(reason)
-        gone = dict.fromkeys([*wanted, key])
+        gone = dict.fromkeys([*wanted, *allowed, key])
         assert await alter(cluster, **gone) == (ErrorCode.NONE, None)
         await sees(trusting_after, port, None)
         assert await brokers_at(network, plain[1]) == plain

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ssl
 from functools import cache
+from pathlib import Path
 
 import trustme
 
@@ -12,6 +13,8 @@ from barnabas.net.tls import TlsTransport
 from barnabas.net.transport import Listener, Transport
 
 HOST = "127.0.0.1"
+STORES = Path(__file__).parent / "java_stores"
+"""Made by keytool: see make.sh there."""
 
 
 @cache

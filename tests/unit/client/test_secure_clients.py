@@ -296,7 +296,7 @@ async def test_records_without_acknowledgement_are_sent_before_a_session_is_left
         (SASL | {"sasl_mechanism": "PLAIN", "sasl_password": None}, "PLAIN needs sasl_password"),
         (SASL | {"sasl_mechanism": "PLAIN", "sasl_password": "\0"}, "zero byte"),
         ({"security_protocol": "SSL", "ssl_cafile": "/nowhere"}, "ssl_cafile=/nowhere: No such file"),
-        ({"security_protocol": "SSL", "ssl_cafile": __file__}, "is neither a PEM file nor a PKCS12 store; to convert"),
+        ({"security_protocol": "SSL", "ssl_cafile": __file__}, "is neither a PEM file nor a PKCS12 or JKS store"),
         ({"security_protocol": "SSL", "ssl_keyfile": __file__}, "is neither a PEM file"),
         ({"security_protcol": "SSL"}, "did you mean 'security_protocol'?"),
     ],
@@ -309,7 +309,7 @@ def test_settings_that_make_no_sense(settings: dict[str, Any], complaint: str) -
 
 def test_a_certificate_that_is_cut_off_is_named(ca: str) -> None:
     Path(ca).write_text(Path(ca).read_text()[:200])
-    with pytest.raises(ConfigurationError, match=f"ssl_cafile={ca}: "):
+    with pytest.raises(ConfigurationError, match=f"ssl_cafile={ca} has a damaged certificate"):
         Producer("127.0.0.1:9092", security_protocol="SSL", ssl_cafile=ca)
 
 

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import json
+from types import SimpleNamespace
+
 import pytest
 
-from barnabas.server.certificate_names import distinguished_name, parse_rules, user_name
+from barnabas.server.certificate_names import distinguished_name, parse_rules, subject_of, user_name
+from tls import STORES
 
 SUBJECT = (
     (("countryName", "GB"),),
@@ -16,8 +20,13 @@ SUBJECT = (
 
 def test_the_subject_is_written_last_part_first() -> None:
     assert distinguished_name(SUBJECT) == r"CN=Orders,OU=Shop,O=Example\, Ltd,C=GB"
-    assert distinguished_name([[("commonName", " #a"), ("userId", "b ")]]) == r"CN=\ #a+UID=b\ "
-    assert distinguished_name([[("emailAddress", "a@b")]]) == "1.2.840.113549.1.9.1=#1603614062"
+
+
+def test_subjects_are_those_of_java() -> None:
+    """The file has names in DER, of every kind of attribute and string, and `X500Principal.getName` of Java 25."""
+    expected = json.loads((STORES / "subjects.json").read_text())
+    found = {name: distinguished_name(subject_of(SimpleNamespace(subject=bytes.fromhex(name)))) for name in expected}
+    assert found == expected
 
 
 @pytest.mark.parametrize(
@@ -28,6 +37,8 @@ def test_the_subject_is_written_last_part_first() -> None:
         ("RULE:^CN=(.*?),OU=(.*?),.*$/$1@$2/L,DEFAULT", "orders@shop"),
         ("RULE:^CN=(.*?),OU=Other.*$/$1/, RULE:^CN=(.*?),.*$/$1/U", "ORDERS"),
         ("RULE:^CN=(.*?),.*$/user\\/$1/", "user/Orders"),
+        ("RULE:^CN=(?<app>\\w+),.*$/${app}/", "Orders"),
+        ("RULE:^CN=(\\w+),.*$/$10/", "Orders0"),
         ("RULE:^UID=(.*)$/$1/", None),
     ],
 )
