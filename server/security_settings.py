@@ -92,6 +92,7 @@ def _split(name: str) -> _Name:
 def check_security_values(settings: Settings) -> None:
     """Raise SettingsError for each security setting whose value Barnabas cannot follow."""
     _raise(settings, ((name, _wrong_value(settings, name)) for name in settings.given))
+    _raise(settings, _brokers_locked_out(settings))
 
 
 def check_security_at_start(settings: Settings, role: str) -> None:
@@ -162,8 +163,16 @@ def _unread(settings: Settings, role: str) -> Iterator[tuple[str, str | None]]:
     name = "early.start.listeners"
     if late := [each for each in settings.list(name) if each.upper() not in controller_listener_names(settings)]:
         yield name, f"only the listeners in controller.listener.names serve before the ACLs are known, not {late[0]}"
-    if role == "broker" and _has_login(settings, listener := inter_broker_listener(settings)):
-        name, enabled = links[listener], settings.of_listener(listener, "sasl.enabled.mechanisms")
+
+
+def _brokers_locked_out(settings: Settings) -> Iterator[tuple[str, str]]:
+    if settings.peek("process.roles") == ["broker"] and _has_login(
+        settings, listener := inter_broker_listener(settings)
+    ):
+        name, enabled = (
+            "sasl.mechanism.inter.broker.protocol",
+            settings.of_listener(listener, "sasl.enabled.mechanisms"),
+        )
         if isinstance(enabled, list) and settings.peek(name) not in enabled:
             yield name, f"{settings.peek(name)} is not in sasl.enabled.mechanisms of the listener {listener}"
 

@@ -101,7 +101,7 @@ def test_each_takes_effect_or_stops_the_start(name, prefix):
         started(base | {prefix + name: "true"})
         return
     if name == "sasl.kerberos.principal.to.local.rules":
-        pytest.skip("needs the Kerberos libraries: tests/cluster/test_kerberos.py")
+        pytest.skip("a listener reads this only with a keytab; test_kerberos_names.py has the rules")
     if name.startswith("sasl.kerberos."):
         prefix = prefix.replace("outer", "controller").replace("oauthbearer", "gssapi")
     value = SPECIAL.get(name) or OTHER.get(node_definitions()[name].type, "other")
@@ -171,7 +171,9 @@ async def test_they_change_while_a_broker_runs():
         changeable.configure(configs)
 
     await change("sasl.kerberos.min.time.before.relogin", "58000")
-    await change("sasl.enabled.mechanisms", "SCRAM-SHA-256")
-    assert mechanisms == [["OAUTHBEARER"], ["SCRAM-SHA-256"]]
+    await change("sasl.enabled.mechanisms", "OAUTHBEARER,SCRAM-SHA-256")
+    assert mechanisms == [["OAUTHBEARER"], ["OAUTHBEARER", "SCRAM-SHA-256"]]
+    with pytest.raises(ValueError, match=r"OAUTHBEARER is not in sasl.enabled.mechanisms"):
+        await change("sasl.enabled.mechanisms", "SCRAM-SHA-256")
     with pytest.raises(ValueError, match="cannot run Java classes"):
         await change("principal.builder.class", "com.example.Mine")
