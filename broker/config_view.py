@@ -81,6 +81,11 @@ class ConfigView:
         configs = self.configs
         return BrokerConfigs(configs.of_broker(self.broker_id), configs.of_all_brokers(), self._static)
 
+    def is_down(self, broker_id: int) -> bool:
+        """Whether this is another broker, which is registered but fenced."""
+        other = self._image().cluster.broker(broker_id)
+        return broker_id != self.broker_id and other is not None and other.fenced
+
     def check_cordoned(self, name: str, value: str) -> None:
         """Raises ValueError if a directory to be cordoned is not one of this broker's log directories."""
         known = {"", "*", *map(os.path.abspath, own_log_directories(self._settings))}

@@ -9,6 +9,7 @@ from typing import Annotated, Any, Final
 
 import typer
 
+from barnabas.broker.replication_throttle import RATES
 from barnabas.cli.access import Access
 from barnabas.cli.failures import UsageError
 from barnabas.cli.fitting import say
@@ -17,6 +18,7 @@ from barnabas.cli.output import Done, show_each, show_outcomes, show_table
 from barnabas.cli.session import with_admin
 from barnabas.client.admin import BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, Admin, ConfigValue
 from barnabas.client.errors import BrokerError, ClientError
+from barnabas.server.definitions import node_definitions
 
 app = noun("Show and change the settings of topics, brokers and groups, logger levels, and client metrics.")
 
@@ -135,8 +137,13 @@ async def _check_names(admin: Admin, names: Sequence[str]) -> None:
     if not known:
         return
     for name in names:
-        if name not in known and not name.startswith(_OF_LISTENER):
-            near = get_close_matches(name, known, 1)
+        if (
+            name not in known
+            and name not in RATES
+            and name not in node_definitions()
+            and not name.startswith(_OF_LISTENER)
+        ):
+            near = get_close_matches(name, [*known, *RATES], 1)
             raise UsageError(f"brokers have no setting {name}" + (f"; did you mean {near[0]}?" if near else ""))
 
 

@@ -144,12 +144,13 @@ async def offsets_of(
     admin: Admin, target: Target, places: Sequence[Place], committed: Mapping[Place, int]
 ) -> dict[Place, int]:
     """New offsets, within the logs."""
-    begins, ends = await _points(admin, places, "earliest"), await _points(admin, places, "latest")
+    begins = await _points(admin, places, "earliest")
+    if target.point == "earliest":  # a new leader with too few replicas in sync does not tell its end
+        return begins
+    ends = await _points(admin, places, "latest")
     if isinstance(target.point, int):
         found = await _points(admin, places, target.point)
         return {place: found[place] if found[place] >= 0 else ends[place] for place in places}
-    if target.point == "earliest":
-        return begins
     if target.point == "latest":
         return ends
     offsets: dict[Place, int] = {}

@@ -8,6 +8,7 @@ from typing import Any
 
 from barnabas.cli.fitting import say
 from barnabas.cli.output import error_json, show_each, show_failures, show_json, show_table
+from barnabas.cli.snapshot import ELECTION_SECONDS
 from barnabas.client.admin import Admin, GroupDescription, GroupListing
 from barnabas.client.errors import ClientError
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
@@ -108,7 +109,7 @@ async def fetch_lags(admin: Admin, groups: Iterable[str], wanted: Mapping[str, C
         committed = await admin.group_offsets(group)
         places = sorted(place for place in {**committed, **readers} if is_wanted(place, wanted))
         points: dict[Place, OffsetSpec] = dict.fromkeys(places, "latest")
-        ends = await admin.list_offsets(points)
+        ends = await admin.list_offsets(points, patience=ELECTION_SECONDS)
         for place in places:
             end, known = ends[place], committed.get(place)
             if not isinstance(end, ListedOffset):

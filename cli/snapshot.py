@@ -17,6 +17,8 @@ from barnabas.net.addresses import host_port_text
 from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
 
+ELECTION_SECONDS: Final = 2.0
+"""How long a command that only looks at a partition waits for it to become available."""
 _GROUPS_AT_ONCE: Final = 8
 _GROUPS_SECONDS: Final = 3.0
 _GONE: Final = frozenset({ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID})
@@ -73,7 +75,7 @@ def share_of(broker: BrokerDescription, partitions: Iterable[PartitionView]) -> 
         "fenced" if broker.fenced else "active",
         len(held),
         sum(partition.leader == node.id for partition in held),
-        sum(node.id not in partition.isr for partition in held),
+        sum(node.id in partition.out_of_sync for partition in held),
     )
 
 
@@ -112,7 +114,7 @@ async def _ends(
         if partition.leader != NO_LEADER and partition.leader not in without
     }
     ends: dict[Place, int] = {}
-    for place, found in (await admin.list_offsets(points)).items():
+    for place, found in (await admin.list_offsets(points, patience=ELECTION_SECONDS)).items():
         if isinstance(found, ListedOffset):
             ends[place] = found.offset
         elif not is_gone(found):

@@ -15,8 +15,9 @@ from barnabas.cli.group_reset import parse_target
 from barnabas.cli.options import AsJson, noun, parse_assignment, parse_changes, parse_pairs, parse_places
 from barnabas.cli.output import Done, show_outcomes
 from barnabas.cli.session import with_admin
-from barnabas.cli.topic_view import fetch_topics, show_descriptions, show_list
+from barnabas.cli.topic_view import add_moves, fetch_topics, show_descriptions, show_list
 from barnabas.client.admin import TOPIC, Admin, CreatedTopic, NewTopic
+from barnabas.client.admin import TopicDescription
 from barnabas.client.errors import BrokerError
 from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
@@ -74,7 +75,11 @@ def list_topics(
     access: Access,
 ) -> None:
     """List topics, and how many of their partitions lack a replica or a leader."""
-    topics = with_admin(access, lambda admin: admin.list_topics())
+
+    async def fetch(admin: Admin) -> list[TopicDescription]:
+        return await add_moves(admin, await admin.list_topics())
+
+    topics = with_admin(access, fetch)
     show_list([topic for topic in topics if internal or not topic.internal], as_json=as_json)
 
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from barnabas.cli.fitting import say
+from barnabas.cli.moving import with_moves
 from barnabas.cli.output import show_each, show_json, show_table
 from barnabas.client.admin import TOPIC, Admin, ConfigValue, TopicDescription
 from barnabas.client.errors import BrokerError, ClientError
@@ -31,7 +32,17 @@ async def fetch_topics(admin: Admin, names: Sequence[str] | None) -> dict[str, D
     configs = await admin.describe_configs(
         TOPIC, [n for n, topic in found.items() if isinstance(topic, TopicDescription)]
     )
+    moving = await add_moves(admin, (topic for topic in found.values() if isinstance(topic, TopicDescription)))
+    found = {**found, **{topic.name: topic for topic in moving}}
     return {name: _with_configs(topic, configs.get(name)) for name, topic in found.items()}
+
+
+async def add_moves(admin: Admin, topics: Iterable[TopicDescription]) -> list[TopicDescription]:
+    """The topics with their moves. Warns if these are unknown."""
+    found, warning = await with_moves(admin, topics)
+    if warning is not None:
+        say(f"barnabas: warning: {warning}", err=True)
+    return found
 
 
 def _with_configs(
@@ -86,9 +97,9 @@ def _ids(brokers: Sequence[int]) -> str:
 def _state(partition: PartitionView) -> str:
     if partition.leader == NO_LEADER:
         return "offline"
-    if len(partition.isr) < len(partition.replicas):
+    if partition.out_of_sync:
         return "under-replicated"
-    return "ok"
+    return "moving" if partition.adding else "ok"
 
 
 def _summary(topic: TopicDescription) -> dict[str, Any]:
@@ -99,7 +110,7 @@ def _summary(topic: TopicDescription) -> dict[str, Any]:
         "internal": topic.internal,
         "partitions": len(states),
         "replication_factor": topic.replication_factor,
-        "under_replicated_partitions": len(states) - states.count("ok"),
+        "under_replicated_partitions": len(states) - states.count("ok") - states.count("moving"),
         "offline_partitions": states.count("offline"),
     }
 

@@ -17,12 +17,14 @@ from barnabas.cli.options import (
     noun,
     parse_places,
 )
-from barnabas.cli.output import Done, show_outcomes
+from barnabas.cli.output import Done, show_failures, show_outcomes
 from barnabas.cli.session import with_admin
 from barnabas.cli.transaction_view import show_descriptions, show_hanging, show_list
 from barnabas.client.admin import Admin, HangingTransaction, ProducerState
 from barnabas.client.errors import BrokerError, ClientError
+from barnabas.client.metadata import NO_LEADER
 from barnabas.client.offsets import Place
+from barnabas.protocol.errors import ErrorCode
 
 app = noun("Show transactions, and end those that hang.")
 
@@ -91,11 +93,16 @@ def find_hanging(
     wanted = parse_places(topic)
     older_than_ms = parse_duration(longer_than, "--longer-than")
 
+    offline: list[Place] = []
+
     async def find(admin: Admin) -> list[HangingTransaction]:
         places = await _places(admin, wanted, broker)
-        return await admin.find_hanging_transactions(places, older_than_ms=older_than_ms, now_ms=_now_ms())
+        offline.extend(place for place, is_offline in places.items() if is_offline)
+        online = [place for place, is_offline in places.items() if not is_offline]
+        return await admin.find_hanging_transactions(online, older_than_ms=older_than_ms, now_ms=_now_ms())
 
     show_hanging(with_admin(access, find), now_ms=_now_ms(), as_json=as_json)
+    show_failures(BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, f"{name}-{number}") for name, number in offline)
 
 
 @app.command()
@@ -160,17 +167,17 @@ def _one_place(text: str) -> Place:
     return name, numbers[0]
 
 
-async def _places(admin: Admin, wanted: Mapping[str, Collection[int]], broker: int | None) -> list[Place]:
-    """The partitions to check. Raises BrokerError if a topic does not exist."""
+async def _places(admin: Admin, wanted: Mapping[str, Collection[int]], broker: int | None) -> dict[Place, bool]:
+    """The partitions to check, and whether each is offline. Raises BrokerError if a topic does not exist."""
     topics = await admin.describe_topics(wanted) if wanted else {t.name: t for t in await admin.list_topics()}
-    places: list[Place] = []
+    places: dict[Place, bool] = {}
     for name, topic in topics.items():
         if isinstance(topic, BrokerError):
             raise topic
         for number in wanted.get(name) or sorted(topic.partitions):
             view = topic.partitions.get(number)
             if broker is None or (view is not None and view.leader == broker):
-                places.append((name, number))
+                places[name, number] = view is not None and view.leader == NO_LEADER
     return places
 
 

@@ -172,9 +172,14 @@ class Admin(TrioClient):
 
         return await configs_admin.alter_configs(self.cluster, kind, changes, validate_only=validate_only)
 
-    async def list_offsets(self, points: Mapping[Place, OffsetSpec]) -> dict[Place, ListedOffset | ClientError]:
-        """Find the offset of "earliest", "latest", "max_timestamp" or a time in ms in each (topic, partition)."""
-        return await list_offsets(self.cluster, points)
+    async def list_offsets(
+        self, points: Mapping[Place, OffsetSpec], *, patience: float = float("inf")
+    ) -> dict[Place, ListedOffset | ClientError]:
+        """Find the offset of "earliest", "latest", "max_timestamp" or a time in ms in each (topic, partition).
+
+        A partition that is not available gets its error after `patience` seconds, or after the client's timeout.
+        """
+        return await list_offsets(self.cluster, points, patience=patience)
 
     async def delete_records(self, offsets: Mapping[Place, int]) -> dict[Place, int | ClientError]:
         """Permanently delete the records before these offsets. -1 deletes all records that are readable.

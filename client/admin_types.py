@@ -46,7 +46,7 @@ class TopicDescription:
     @property
     def replication_factor(self) -> int:
         """The largest number of replicas that a partition has."""
-        return max((len(p.replicas) for p in self.partitions.values()), default=0)
+        return max((p.replication_factor for p in self.partitions.values()), default=0)
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,6 +17,7 @@ from barnabas.protocol.messages.incremental_alter_configs import (
 )
 
 _SET, _DELETE, _APPEND, _SUBTRACT = range(4)
+_THROTTLES: Final = (".replication.throttled.rate", ".log.dirs.io.max.bytes.per.second")
 _KINDS: Final = {
     TOPIC: "topic",
     BROKER: "broker",
@@ -85,13 +86,30 @@ async def alter_configs(
         ]
         message = new(resources=resources, validate_only=validate_only)
         try:
-            response = await cluster.ask(message, IncrementalAlterConfigsResponse, broker=broker)
+            response = await _alter(cluster, kind, message, broker)
         except ClientError as error:
             altered |= dict.fromkeys(group, _of_broker(broker, error))
             continue
         for r in response.responses:
             altered[r.resource_name] = _error(r.error_code, _resource(kind, r.resource_name), r.error_message)
     return altered
+
+
+async def _alter(
+    cluster: Cluster, kind: int, message: IncrementalAlterConfigsRequest, broker: int | None
+) -> IncrementalAlterConfigsResponse:
+    """If the broker is down, ask another one to delete settings and set throttles. Apache Kafka refuses that."""
+    try:
+        return await cluster.ask(message, IncrementalAlterConfigsResponse, broker=broker)
+    except BrokerError as error:
+        changes = [config for resource in message.resources for config in resource.configs]
+        is_simple = all(each.config_operation == _DELETE or each.name.endswith(_THROTTLES) for each in changes)
+        if kind != BROKER or broker is None or error.code != ErrorCode.BROKER_NOT_AVAILABLE or not is_simple:
+            raise
+        response = await cluster.ask(message, IncrementalAlterConfigsResponse)
+        if any((each.error_message or "").startswith("Unexpected broker id") for each in response.responses):
+            raise
+        return response
 
 
 def _by_broker(kind: int, names: Iterable[str]) -> dict[int | None, list[str]]:

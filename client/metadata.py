@@ -41,6 +41,19 @@ class PartitionView:
     isr: tuple[int, ...]
     offline_replicas: tuple[int, ...]
     error: ErrorCode
+    adding: tuple[int, ...] = ()
+    """The replicas that a move adds. Metadata does not have them: `Admin.list_partition_reassignments` does."""
+    removing: tuple[int, ...] = ()
+
+    @property
+    def replication_factor(self) -> int:
+        """The number of replicas, without those that are known to leave."""
+        return sum(broker not in self.removing for broker in self.replicas)
+
+    @property
+    def out_of_sync(self) -> tuple[int, ...]:
+        """The replicas that are not in the ISR, without those that are known to be new."""
+        return tuple(broker for broker in self.replicas if broker not in self.isr and broker not in self.adding)
 
 
 @dataclass(frozen=True, slots=True)

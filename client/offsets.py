@@ -35,14 +35,16 @@ class ListedOffset:
 
 
 async def list_offsets(
-    cluster: Cluster, wanted: Mapping[Place, OffsetSpec], *, read_committed: bool = False
+    cluster: Cluster, wanted: Mapping[Place, OffsetSpec], *, read_committed: bool = False, patience: float = math.inf
 ) -> dict[Place, ListedOffset | ClientError]:
     """The offset in each partition, or the partition's error.
 
-    `read_committed`: a log ends where its first open transaction begins.
+    `read_committed`: a log ends where its first open transaction begins. After `patience` seconds, partitions that are
+    not available are not asked again.
     """
     found: dict[Place, ListedOffset | ClientError] = {}
     backoff = cluster.backoff("offsets")
+    last_try = trio.current_time() + patience
     known_by = trio.current_time() + TOPIC_PATIENCE
     while True:
         pending: dict[Place, OffsetSpec] = {place: spec for place, spec in wanted.items() if place not in found}
@@ -55,8 +57,8 @@ async def list_offsets(
             if not (_is_unknown(answer) and (is_late or cluster.view.has_partitions(place[0])))
         }
         found |= {place: answer for place, answer in answers.items() if place not in refused}
-        if not refused:
-            return found
+        if not refused or trio.current_time() >= last_try:
+            return found | refused
         try:
             await backoff.wait(next(iter(refused.values())))
         except TimedOut:

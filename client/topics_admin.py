@@ -99,7 +99,7 @@ async def create_partitions(
 
 
 def _describe(topic: TopicView) -> TopicDescription:
-    return TopicDescription(topic.name, uuid_text(topic.topic_id), topic.internal, topic.partitions)
+    return TopicDescription(topic.name, uuid_text(topic.topic_id), topic.internal, dict(topic.partitions))
 
 
 def _error(code: int, what: str, message: str | None) -> BrokerError | None:

@@ -15,6 +15,7 @@ from barnabas.controller.state import ControllerState
 from barnabas.metadata.features import METADATA_VERSION
 from barnabas.metadata.records import (
     BrokerRegistrationChangeRecord,
+    ConfigRecord,
     ControlledShutdownChange,
     Endpoint,
     FeatureRange,
@@ -22,6 +23,7 @@ from barnabas.metadata.records import (
     MetadataRecord,
     RegisterBrokerRecord,
     RegisterControllerRecord,
+    ResourceType,
     UnregisterBrokerRecord,
 )
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -130,6 +132,11 @@ def handle_unregister_broker(
             ErrorCode.BROKER_ID_NOT_REGISTERED, f"Broker ID {request.broker_id} is not currently registered"
         )
     records: list[MetadataRecord] = [*changes_after_unclean_shutdown(state, broker.id)]
+    records += (  # nobody could remove them later, and a new broker with this id would inherit them
+        ConfigRecord(resource_type=ResourceType.BROKER, resource_name=str(broker.id), name=name, value=None)
+        for name in state.image.configs.of_broker(broker.id)
+        if name.endswith(".replication.throttled.rate")
+    )
     records.append(UnregisterBrokerRecord(broker_id=broker.id, broker_epoch=broker.epoch))
     return Result(records, UnregisterBrokerResponse(), atomic=False)
 

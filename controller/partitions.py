@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from barnabas.controller.context import RequestContext
+from barnabas.controller.replica_moves import planned_factor
 from barnabas.controller.state import ControllerState
 from barnabas.controller.topics import (
     MAX_RECORDS,
@@ -57,7 +58,7 @@ def _create(state: ControllerState, wanted: _Wanted) -> Iterator[MetadataRecord]
         raise WireError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     _check_count(topic, wanted)
     first = len(topic)
-    replication_factor = len(topic.partitions[0].replicas)
+    replication_factor = planned_factor(topic.partitions[0])
     if wanted.assignments is None:
         assignments = place(state, wanted.count - first, replication_factor)
     else:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from barnabas.controller.context import RequestContext
 from barnabas.controller.election import rules_for
 from barnabas.controller.partition_change import change_partition
-from barnabas.controller.replica_moves import arriving_replicas, planned, taken_back
+from barnabas.controller.replica_moves import arriving_replicas, planned, planned_factor, taken_back
 from barnabas.controller.state import ControllerState
 from barnabas.controller.topics import check_count, check_replicas
 from barnabas.metadata.records import MetadataRecord, PartitionChangeRecord
@@ -83,7 +83,7 @@ class _Changes:
     def _planned(self, partition: PartitionImage, replicas: list[int]) -> PartitionChangeRecord | None:
         state = self._state
         check_replicas(state, replicas)
-        factor = _planned_factor(partition)
+        factor = planned_factor(partition)
         if not self._may_change_factor and len(replicas) != factor:
             raise WireError(
                 ErrorCode.INVALID_REPLICATION_FACTOR,
@@ -123,11 +123,6 @@ def undone(state: ControllerState, partition: PartitionImage, *, cancelled: bool
     if not isr and not state.image.features.elr_enabled:
         isr = [placed.preferred_leader]  # without ELR, an ISR is never empty
     return change_partition(partition, rules_for(state, placed), placed=placed, isr=isr)
-
-
-def _planned_factor(partition: PartitionImage) -> int:
-    """How many replicas the partition has once its reassignment is complete."""
-    return len(set(partition.replicas).difference(partition.removing_replicas))
 
 
 def handle_list_partition_reassignments(

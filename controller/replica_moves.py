@@ -56,6 +56,11 @@ def taken_back(partition: PartitionImage) -> PartitionImage:
     return _without(partition, partition.adding_replicas)
 
 
+def planned_factor(partition: PartitionImage) -> int:
+    """How many replicas the partition has once its reassignment is complete."""
+    return len(set(partition.replicas).difference(partition.removing_replicas))
+
+
 def original_replicas(partition: PartitionImage) -> tuple[int, ...]:
     """The replicas without those that a reassignment adds."""
     return tuple(broker_id for broker_id in partition.replicas if broker_id not in partition.adding_replicas)

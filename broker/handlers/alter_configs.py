@@ -2,6 +2,8 @@
 
 The broker checks the form of the request and its own settings, which only it can judge. The controller decides on the
 rest. The answers of both are combined in the order of the request.
+
+A broker that is down cannot judge anything. Any other broker may remove its settings and set its throttles.
 """
 
 from __future__ import annotations
@@ -110,7 +112,7 @@ class AlterConfigsHandler:
 
     def _check_broker(self, resource: AlterResource, operations: Iterable[int]) -> None:
         name = resource.resource_name
-        if name:
+        if name and not self._stands_in(resource):
             self._check_broker_id(name)
         definitions, dynamic = node_definitions(), dynamic_broker_configs()
         configs = _configs(resource)
@@ -148,7 +150,8 @@ class AlterConfigsHandler:
         """Ask the parts of this broker whether they could take over its new settings."""
         errors: dict[ResourceKey, WireError] = {}
         for resource in body.resources:
-            if resource.resource_type == ResourceType.BROKER and _key(resource) not in refused:
+            is_own = resource.resource_type == ResourceType.BROKER and not self._stands_in(resource)
+            if is_own and _key(resource) not in refused:
                 kind, owner = _key(resource)
                 delta = ConfigsDelta(self._view.configs)
                 for name, value in _changes(resource, delta.image.of(kind, owner)):
@@ -172,6 +175,16 @@ class AlterConfigsHandler:
                 except WireError as error:
                     results[_key(resource)] = error.with_traceback(None)
         return results
+
+    def _stands_in(self, resource: AlterResource) -> bool:
+        """Whether these are changes that this broker may make for another one that is down."""
+        broker_id = parse_broker_id(resource.resource_name)
+        return (
+            isinstance(resource, _Incremental)
+            and broker_id is not None
+            and self._view.is_down(broker_id)
+            and all(each.name in RATES or each.config_operation == AlterOperation.DELETE for each in resource.configs)
+        )
 
     def _check_broker_id(self, name: str) -> None:
         expected = self._view.broker_id

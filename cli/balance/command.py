@@ -73,4 +73,5 @@ def plan_for(load: ClusterLoad, topics: Collection[str] = ()) -> list[Move[Place
     if unknown:
         raise CommandError(f"there is no topic {min(unknown)}; `barnabas topic list` shows them")
     others = {partition.key for partition in load.partitions if topics and partition.key[0] not in topics}
-    return balance(load.brokers.values(), load.partitions, fixed=others | load.without_leader | load.moving.keys())
+    fixed = others | load.without_leader | load.moving.keys()
+    return load.possible(balance(load.brokers.values(), load.partitions, fixed=fixed))

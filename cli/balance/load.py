@@ -8,7 +8,7 @@ give more detail, but not every cluster exposes them to clients.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 import trio
@@ -18,7 +18,7 @@ from barnabas.client.admin import Admin, BrokerDescription, BrokerDisks, Ongoing
 from barnabas.client.errors import ClientError
 from barnabas.client.metadata import NO_LEADER
 from barnabas.client.offsets import Place
-from barnabas.metadata.balancing import BrokerLoad, PartitionLoad
+from barnabas.metadata.balancing import BrokerLoad, Move, PartitionLoad
 from barnabas.protocol.dataclass import dataclass
 
 
@@ -35,11 +35,17 @@ class ClusterLoad:
     silent: Mapping[int, ClientError]
     """Brokers that did not report their logs, with the reason."""
     knows_traffic: bool = True
+    unregistered: frozenset[int] = frozenset()
+    """Brokers that only the lists of replicas still name. They count as down and leaving."""
 
     def with_broker(self, broker: int, *, takes: bool, leaves: bool) -> ClusterLoad:
         """A copy in which one broker's entry is replaced."""
-        changed = replace(self.brokers[broker], takes=takes, leaves=leaves)
+        changed = replace(self.brokers.get(broker) or BrokerLoad(broker), takes=takes, leaves=leaves)
         return replace(self, brokers={**self.brokers, broker: changed})
+
+    def possible(self, plan: Iterable[Move[Place]]) -> list[Move[Place]]:
+        """The plan without moves that keep a replica on an unregistered broker. The controller refuses those."""
+        return [move for move in plan if self.unregistered.isdisjoint(move.after)]
 
 
 async def look(admin: Admin, seconds: float) -> ClusterLoad:
@@ -57,8 +63,11 @@ async def look(admin: Admin, seconds: float) -> ClusterLoad:
     disks = await admin.describe_log_dirs(up) if seconds else before
     passed = trio.current_time() - then
     earlier, sizes = replica_sizes(before), replica_sizes(disks)
+    registered = {broker.node.id: _broker(broker, disks.get(broker.node.id)) for broker in brokers}
+    named = {broker for topic in topics for partition in topic.partitions.values() for broker in partition.replicas}
+    unregistered = frozenset(named.difference(registered))
     return ClusterLoad(
-        {broker.node.id: _broker(broker, disks.get(broker.node.id)) for broker in brokers},
+        registered | {broker: BrokerLoad(broker, takes=False, leaves=True) for broker in sorted(unregistered)},
         [
             _partition(topic, index, moving, sizes, earlier, passed if seconds else 0.0)
             for topic in topics
@@ -71,9 +80,10 @@ async def look(admin: Admin, seconds: float) -> ClusterLoad:
             for index, partition in topic.partitions.items()
             if partition.leader == NO_LEADER
         ),
-        frozenset(broker.node.id for broker in brokers if broker.fenced),
+        frozenset(broker.node.id for broker in brokers if broker.fenced) | unregistered,
         {broker: found for broker, found in disks.items() if isinstance(found, ClientError)},
         knows_traffic=seconds > 0,
+        unregistered=unregistered,
     )
 
 

@@ -102,7 +102,7 @@ def _warn(load: ClusterLoad) -> None:
     kept = stranded(load.brokers.values(), load.partitions)
     for reason in sorted(set(kept.values())):
         places = [name_of(place) for place, why in sorted(kept.items()) if why == reason]
-        say(f"barnabas: warning: {listed(places)} cannot leave a cordoned broker: {reason}", err=True)
+        say(f"barnabas: warning: {listed(places)} cannot leave a cordoned or unregistered broker: {reason}", err=True)
 
 
 def listed(names: Sequence[str], most: int = 5) -> str:

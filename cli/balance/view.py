@@ -33,7 +33,7 @@ def shares(load: ClusterLoad, plan: Iterable[Move[Place]] = ()) -> dict[int, Sha
     for partition in load.partitions:
         replicas = after.get(partition.key, partition.replicas)
         for broker in replicas:
-            share = found.setdefault(broker, Share())
+            share = found[broker]
             share.leaders += broker == replicas[0]
             share.replicas += 1
             share.bytes += partition.size
@@ -49,7 +49,7 @@ def show_plan(load: ClusterLoad, plan: Sequence[Move[Place]]) -> None:
         (
             (
                 broker,
-                load.brokers[broker].rack if broker in load.brokers else None,
+                load.brokers[broker].rack,
                 state_of(load, broker),
                 _change(str(now[broker].leaders), str(then[broker].leaders)),
                 _change(str(now[broker].replicas), str(then[broker].replicas)),
@@ -80,7 +80,7 @@ def plan_facts(load: ClusterLoad, plan: Sequence[Move[Place]]) -> dict[str, Any]
         "brokers": [
             {
                 "id": broker,
-                "rack": load.brokers[broker].rack if broker in load.brokers else None,
+                "rack": load.brokers[broker].rack,
                 "state": state_of(load, broker),
                 "before": _share_facts(load, now[broker]),
                 "after": _share_facts(load, then[broker]),
@@ -132,8 +132,8 @@ def name_of(place: Place) -> str:
 
 def state_of(load: ClusterLoad, broker: int) -> str:
     """A broker as the planner sees it."""
-    if broker not in load.brokers:
-        return "unknown"
+    if broker in load.unregistered:
+        return "unregistered"
     if broker in load.down:
         return "down"
     if broker in load.silent:

@@ -86,6 +86,8 @@ def drain_broker(
 def _drained_text(broker: int, done: Drained) -> str:
     if not done.left:
         forget = f"; `barnabas cluster forget-broker {broker}` takes it out of the cluster"
+        if done.is_unregistered:
+            return f"broker {broker} is empty"
         quorum = "; it is a controller, too, and the cluster needs a majority of these" if done.is_controller else ""
         return f"broker {broker} is empty" + (forget if done.is_down else f" and can be stopped{quorum}")
     moving = len(done.left) - len(done.stuck)

@@ -16,7 +16,7 @@ from barnabas.cli.balance.view import name_of
 from barnabas.cli.broker.cordon import cordon, uncordon
 from barnabas.cli.failures import CommandError
 from barnabas.cli.fitting import say
-from barnabas.cli.reassign import execution
+from barnabas.cli.reassign import execution, throttles
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
@@ -42,6 +42,7 @@ class Drained:
     stuck: list[Place] = field(default_factory=list)
     """The partitions in `left` that cannot be copied, because they have no leader."""
     is_down: bool = False
+    is_unregistered: bool = False
     is_controller: bool = False
     """Whether the same process is a controller, too."""
 
@@ -49,7 +50,7 @@ class Drained:
 def check_known(load: ClusterLoad, broker: int) -> None:
     """Raise CommandError if the broker does not exist."""
     if broker not in load.brokers:
-        known = ", ".join(map(str, sorted(load.brokers)))
+        known = ", ".join(map(str, sorted(load.brokers.keys() - load.unregistered)))
         raise CommandError(f"there is no broker {broker}; the brokers are {known}. Nothing was changed.")
 
 
@@ -62,7 +63,9 @@ def check_up(load: ClusterLoad, broker: int) -> None:
 
 async def drain(admin: Admin, broker: int, *, rate: int | None, wait: bool) -> Drained:
     """Start to drain the broker. With `wait`, return when it has nothing left that can move."""
-    load = _emptying(await look(admin, 0), broker)
+    load = await look(admin, 0)
+    check_known(load, broker)
+    load = _emptying(load, broker)
     _check_others(load, broker)
     if broker in load.down:
         say(f"broker {broker} is down: its replicas are rebuilt from the others", err=True)
@@ -70,7 +73,7 @@ async def drain(admin: Admin, broker: int, *, rate: int | None, wait: bool) -> D
         await cordon(admin, broker)
     known = trio.current_time() + (0 if broker in load.down else _HEARTBEAT_SECONDS)
     is_limited = rate is not None or bool(load.moving)
-    done = Drained(is_down=broker in load.down)
+    done = Drained(is_down=broker in load.down, is_unregistered=broker in load.unregistered)
     while True:
         plan = _moves_away(load, broker)
         started = await carry_out(admin, load, plan, rate=rate, wait=False) if plan else {}
@@ -114,6 +117,7 @@ async def undo(admin: Admin, broker: int) -> list[Place]:
         for error in (await admin.alter_partition_reassignments(dict.fromkeys(leaving))).values():
             if error is not None:
                 raise error
+        await throttles.remove(admin, {topic for topic, _ in leaving})
     return leaving
 
 
@@ -127,14 +131,13 @@ def held(load: ClusterLoad, broker: int) -> list[Place]:
 
 
 def _emptying(load: ClusterLoad, broker: int) -> ClusterLoad:
-    check_known(load, broker)
     return load.with_broker(broker, takes=False, leaves=True)
 
 
 def _moves_away(load: ClusterLoad, broker: int) -> list[Move[Place]]:
     others = {each.key for each in load.partitions if broker not in each.replicas}
     plan = balance(load.brokers.values(), load.partitions, tolerance=_ONLY_LEADERS, fixed=others | load.without_leader)
-    return [move for move in plan if broker not in move.after]
+    return load.possible(move for move in plan if broker not in move.after)
 
 
 def _check_others(load: ClusterLoad, broker: int) -> None:

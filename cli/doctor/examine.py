@@ -12,6 +12,7 @@ import trio
 from barnabas.cli.doctor.controllers import ask_controllers
 from barnabas.cli.doctor.finding import ControllerDoor, Examination, Unreachable
 from barnabas.cli.doctor.security import ask_certificate_end, encrypted_ports
+from barnabas.cli.moving import with_moves
 from barnabas.cli.snapshot import Snapshot, is_gone, take
 from barnabas.client.admin import BROKER, TOPIC, Admin, BrokerDescription, BrokerDisks, TopicDescription
 from barnabas.client.errors import BrokerError, ClientError
@@ -60,6 +61,10 @@ async def _look(admin: Admin) -> Examination:
     ends = await _certificate_ends([each.node for each in cluster.brokers if each.node.id in live], configs)
     # Do this last, because a broker that waits for a controller answers nothing else on the same connection.
     seen = await ask_controllers(admin, live, failures)
+    if seen.quorum is not None and not seen.without:
+        moving, warning = await with_moves(admin, snapshot.topics)
+        snapshot = replace(snapshot, topics=tuple(moving))
+        failures += [warning] if warning else []
     if failures:  # a broker may have been lost, and fenced, since the first request
         snapshot = replace(snapshot, cluster=await admin.describe_cluster())
         fenced = frozenset(broker.node.id for broker in snapshot.cluster.brokers if broker.fenced)

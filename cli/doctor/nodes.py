@@ -44,7 +44,7 @@ def _not_following(seen: Examination) -> Iterator[Finding]:
     follows: Counter[tuple[int, int]] = Counter()
     lacks: Counter[tuple[int, int]] = Counter()
     for _, partition in seen.snapshot.partitions():
-        for broker in well.intersection(partition.replicas) - {partition.leader}:
+        for broker in well.intersection(partition.replicas) - {partition.leader, *partition.adding}:
             if partition.leader != NO_LEADER:
                 follows[broker, partition.leader] += 1
                 lacks[broker, partition.leader] += broker not in partition.isr

@@ -40,7 +40,7 @@ def _which(topic: TopicDescription, has: Callable[[PartitionView], bool]) -> lis
 def _missing(topic: TopicDescription, numbers: list[int]) -> frozenset[int]:
     """The brokers that have replicas of these partitions, but are out of sync."""
     partitions = [topic.partitions[number] for number in numbers]
-    return frozenset(broker for p in partitions for broker in p.replicas if broker not in p.isr)
+    return frozenset(broker for p in partitions for broker in p.out_of_sync or p.adding)
 
 
 def _offline(topic: TopicDescription) -> Iterator[Finding]:
@@ -77,7 +77,9 @@ def _under_min_isr(topic: TopicDescription, min_isr: int) -> Iterator[Finding]:
 
 
 def _under_replicated(topic: TopicDescription, min_isr: int) -> Iterator[Finding]:
-    numbers = _which(topic, lambda p: p.leader != NO_LEADER and _effective(min_isr, p) <= len(p.isr) < len(p.replicas))
+    numbers = _which(
+        topic, lambda p: p.leader != NO_LEADER and _effective(min_isr, p) <= len(p.isr) and bool(p.out_of_sync)
+    )
     if numbers:
         missing = _missing(topic, numbers)
         yield Finding(

@@ -20,6 +20,7 @@ _SKEW_LEAST: Final = 5
 def check(seen: Examination) -> Iterator[Finding]:
     """All findings about brokers and their partitions."""
     yield from _fenced(seen)
+    yield from _unregistered(seen)
     yield from _unreachable(seen)
     yield from _imbalance(seen)
     partitions = [partition for _, partition in seen.snapshot.partitions()]
@@ -50,6 +51,21 @@ def _fenced(seen: Examination) -> Iterator[Finding]:
                 else "start it; if it is running, its log says why it cannot reach the controllers",
                 ails=frozenset({broker.node.id}),
             )
+
+
+def _unregistered(seen: Examination) -> Iterator[Finding]:
+    registered = {broker.node.id for broker in seen.snapshot.cluster.brokers}
+    held = Counter(broker for _, partition in seen.snapshot.partitions() for broker in partition.replicas)
+    for broker in sorted(held.keys() - registered):
+        yield Finding(
+            Severity.WARNING,
+            "unregistered-broker",
+            f"broker {broker}",
+            f"is not registered, but still counts as a replica of {counted(held[broker], 'partition')}",
+            "these partitions have fewer copies than planned",
+            f"`barnabas broker drain {broker}` makes new copies on other brokers; or start a broker with this id",
+            ails=frozenset({broker}),
+        )
 
 
 def _unreachable(seen: Examination) -> Iterator[Finding]:

@@ -29,7 +29,7 @@ from barnabas.cli.reassign.plan import (
     read_topics,
     save_plan,
 )
-from barnabas.cli.reassign.progress import Movement, Movements, current_replicas, look_twice
+from barnabas.cli.reassign.progress import Movement, Movements, current_replicas, former_replicas, look_twice
 from barnabas.cli.session import with_admin
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
@@ -82,10 +82,13 @@ def generate(
         if unknown:
             raise CommandError(f"there is no broker {unknown[0]}; the brokers are {_ids(sorted(racks))}")
         current = await _partitions_of(admin, names)
-        most = max((replication_factor or len(replicas) for replicas in current.values()), default=0)
+        ongoing = await admin.list_partition_reassignments()
+        planned = current | {place: move.target for place, move in ongoing.items() if place in current}
+        most = max((replication_factor or len(replicas) for replicas in planned.values()), default=0)
         if most > len(wanted):
             raise CommandError(f"{most} replicas need as many brokers, and --brokers names {len(wanted)}")
-        return current, proposed(current, {broker: racks[broker] for broker in wanted}, replication_factor)
+        target = proposed(planned, {broker: racks[broker] for broker in wanted}, replication_factor)
+        return await former_replicas(admin, current, ongoing), target
 
     current, target = with_admin(access, plan)
     if as_json:
@@ -124,7 +127,7 @@ def execute(
                 "or add --additional. Nothing was started."
             )
         if save_current is not None:
-            save_plan(save_current, current)
+            save_plan(save_current, await former_replicas(admin, current, ongoing))
         started = await execution.begin(
             admin, target, current, ongoing, rate=rate, keep_factor=keep_factor, paths=paths
         )
@@ -167,9 +170,8 @@ def verify(
         current = await current_replicas(admin, target)
         away = await directories.not_there(admin, paths)
         is_done = not moving.partitions and not any(away.values()) and not preserve_throttles
-        if is_done:
-            topics = {topic for topic, _ in plan} if plan else {topic.name for topic in await admin.list_topics()}
-            await throttles.remove(admin, topics)
+        if is_done or (plan and not preserve_throttles and moving.partitions.keys().isdisjoint(plan)):
+            await throttles.remove(admin, await _topics_of(admin, plan))
         return target, moving, current, away, is_done
 
     target, moving, current, away, unthrottled = with_admin(access, check)
@@ -223,8 +225,8 @@ def cancel(
     async def stop(admin: Admin) -> dict[Place, BrokerError | None]:
         moving = await admin.list_partition_reassignments(wanted)
         stopped = await admin.alter_partition_reassignments(dict.fromkeys(moving)) if moving else {}
-        if not preserve_throttles and not await admin.list_partition_reassignments():
-            await throttles.remove(admin, {topic for topic, _ in (wanted or moving)})
+        if not preserve_throttles:
+            await throttles.remove(admin, await _topics_of(admin, wanted))
         return stopped
 
     confirm(
@@ -272,6 +274,11 @@ def list_moves(as_json: AsJson = False, *, access: Access) -> None:
 # Shared by the commands
 
 
+async def _topics_of(admin: Admin, plan: Plan | None) -> set[str]:
+    """The plan's topics, or all topics."""
+    return {topic for topic, _ in plan} if plan else {topic.name for topic in await admin.list_topics()}
+
+
 async def _partitions_of(admin: Admin, names: Iterable[str]) -> dict[Place, tuple[int, ...]]:
     wanted = list(dict.fromkeys(names))
     if wanted:
@@ -291,7 +298,8 @@ async def _partitions_of(admin: Admin, names: Iterable[str]) -> dict[Place, tupl
 
 async def _check(admin: Admin, target: Plan, paths: directories.Directories) -> dict[Place, tuple[int, ...]]:
     """Return the current replicas, and warn about lost racks. Raises CommandError if the plan is impossible."""
-    brokers = {each.node.id: each.node.rack for each in (await admin.describe_cluster()).brokers}
+    registered = (await admin.describe_cluster()).brokers
+    brokers = {each.node.id: each.node.rack for each in registered}
     topics = await admin.describe_topics(sorted({topic for topic, _ in target}))
     counts = {name: len(found.partitions) for name, found in topics.items() if not isinstance(found, BrokerError)}
     problems = list(problems_of(target, counts, brokers)) or await directories.problems_of(admin, paths)
@@ -300,6 +308,9 @@ async def _check(admin: Admin, target: Plan, paths: directories.Directories) -> 
     current = await current_replicas(admin, target)
     for warning in lost_racks(target, current, brokers):
         say(f"barnabas: warning: {warning}", err=True)
+    new = {broker for place, replicas in target.items() for broker in replicas if broker not in current.get(place, ())}
+    for broker in (each.node.id for each in registered if each.fenced and each.node.id in new):
+        say(f"barnabas: warning: broker {broker} is down; the moves to it wait until it is back", err=True)
     return current
 
 

@@ -12,9 +12,10 @@ from barnabas.cli.progress import is_watched, progress_bar
 from barnabas.cli.reassign import directories, throttles
 from barnabas.cli.reassign.directories import Directories
 from barnabas.cli.reassign.plan import Plan
-from barnabas.cli.reassign.progress import look
-from barnabas.client.admin import Admin, OngoingReassignment
+from barnabas.cli.reassign.progress import Movements, look
+from barnabas.client.admin import TOPIC, Admin, OngoingReassignment
 from barnabas.client.errors import BrokerError
+from barnabas.client.metadata import NO_LEADER
 from barnabas.client.offsets import Place
 
 _LOOK_SECONDS: Final = 0.5
@@ -32,15 +33,39 @@ async def begin(
     paths: Directories = _ANY_DIRECTORY,
 ) -> dict[Place, BrokerError | None]:
     """Start the moves, throttled to `rate` bytes per second on each broker. Any partition may be refused."""
-    if rate is not None:
-        await throttles.limit(admin, target, current, ongoing, rate)
-    await directories.send_there(admin, directories.only(paths, lambda place, broker: broker not in current[place]))
-    started = await admin.alter_partition_reassignments(target, allow_replication_factor_change=not keep_factor)
+    topics = {topic for topic, _ in target}
+    await _warn_of_refusals(admin, target, current)
+    try:
+        if rate is not None:
+            await throttles.limit(admin, target, current, ongoing, rate)
+        await directories.send_there(admin, directories.only(paths, lambda place, broker: broker not in current[place]))
+        started = await admin.alter_partition_reassignments(target, allow_replication_factor_change=not keep_factor)
+    except BrokerError:
+        if rate is not None:
+            await throttles.remove(admin, topics)
+        raise
     chosen = directories.only(paths, lambda place, _: started[place] is None)
     started |= await directories.send_there(admin, chosen)
-    if rate is not None and None not in started.values() and not ongoing:
-        await throttles.remove(admin, {topic for topic, _ in target})
+    if rate is not None and (refused := topics - {topic for (topic, _), error in started.items() if error is None}):
+        await throttles.remove(admin, refused)
     return started
+
+
+async def _warn_of_refusals(admin: Admin, target: Plan, current: Plan) -> None:
+    """As in Kafka, min.insync.replicas is capped at the number of replicas, and the new ones count at once."""
+    fewest: dict[str, int] = {}
+    for place, replicas in target.items():
+        if not set(replicas).issubset(current[place]):
+            fewest[place[0]] = min(len(current[place]), fewest.get(place[0], len(current[place])))
+    for topic, values in (await admin.describe_configs(TOPIC, sorted(fewest))).items() if fewest else ():
+        settings = {} if isinstance(values, BrokerError) else {each.name: each.value for each in values}
+        if (needed := int(settings.get("min.insync.replicas") or 1)) > fewest[topic]:
+            say(
+                f"barnabas: warning: {topic} has fewer replicas than min.insync.replicas={needed}, so it refuses "
+                f"acks=all while it moves; `barnabas topic alter {topic} --config min.insync.replicas={fewest[topic]}` "
+                "avoids that",
+                err=True,
+            )
 
 
 async def finish(admin: Admin, places: Iterable[Place], *, limited: bool, paths: Directories = _ANY_DIRECTORY) -> None:
@@ -66,7 +91,11 @@ async def until_done(admin: Admin, places: Iterable[Place], paths: Directories =
     found = await look(admin)
     with progress_bar("moving", max(found[1].total, 1), watched=is_watched(prints=False)) as tell:
         total = found[1].total
+        told: set[str] = set()
         while wanted.intersection(found[1].partitions):
+            for obstacle in sorted(await _obstacles(admin, wanted, found[1]) - told):
+                say(f"barnabas: warning: {obstacle}; repair that, or run `barnabas reassign cancel`", err=True)
+                told.add(obstacle)
             tell(total - found[1].total + found[1].copied)
             await trio.sleep(_LOOK_SECONDS)
             found = await look(admin, found)
@@ -75,3 +104,21 @@ async def until_done(admin: Admin, places: Iterable[Place], paths: Directories =
         if not any(away.values()):
             return
         await trio.sleep(_LOOK_SECONDS)
+
+
+async def _obstacles(admin: Admin, wanted: set[Place], moving: Movements) -> set[str]:
+    """Why some of these moves cannot finish."""
+    moves = {place: each for place, each in moving.partitions.items() if place in wanted}
+    live = {each.node.id for each in (await admin.describe_cluster()).brokers if not each.fenced}
+    topics = await admin.describe_topics(sorted({topic for topic, _ in moves}))
+    found: set[str] = set()
+    for (name, index), move in moves.items():
+        found |= {f"moves wait for broker {broker}, which is down" for broker in move.adding if broker not in live}
+        topic = topics[name]
+        if isinstance(topic, BrokerError) or (partition := topic.partitions.get(index)) is None:
+            continue
+        if partition.leader == NO_LEADER:
+            found.add(f"{name}-{index} has no leader to copy from")
+        for broker in live.intersection(move.adding, partition.offline_replicas):
+            found.add(f"moves wait for a failed log directory of broker {broker}")
+    return found

@@ -7,6 +7,7 @@ from dataclasses import field
 
 import trio
 
+from barnabas.cli.reassign.plan import Plan
 from barnabas.client.admin import Admin, BrokerDisks, OngoingReassignment
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.offsets import Place
@@ -104,3 +105,21 @@ async def current_replicas(admin: Admin, places: Mapping[Place, object]) -> dict
         for topic, index in places
         if not isinstance(found := topics[topic], BrokerError) and index in found.partitions
     }
+
+
+async def former_replicas(admin: Admin, current: Plan, ongoing: Mapping[Place, OngoingReassignment]) -> Plan:
+    """The same partitions, with the replicas that they had before the moves in progress.
+
+    If a plan replaced another, the replicas that only the first one added look like old ones that are leaving. They are
+    taken to be those that are out of sync, as far as the partition would otherwise get more replicas than planned.
+    """
+    moves = {place: ongoing[place] for place in current if place in ongoing}
+    topics = await admin.describe_topics(sorted({topic for topic, _ in moves})) if moves else {}
+    former = dict(current)
+    for (name, index), move in moves.items():
+        old = [broker for broker in move.replicas if broker not in move.adding]
+        topic = topics[name]
+        behind = () if isinstance(topic, BrokerError) else topic.partitions[index].out_of_sync
+        dropped = [broker for broker in move.removing if broker in behind][: max(len(old) - len(move.target), 0)]
+        former[name, index] = tuple(broker for broker in old if broker not in dropped)
+    return former

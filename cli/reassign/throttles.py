@@ -6,13 +6,15 @@ lists the replicas that these rates apply to. A later plan adds its replicas to 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from typing import Final
 
+from barnabas.cli.fitting import say
 from barnabas.cli.reassign.plan import Plan
 from barnabas.client.admin import BROKER, TOPIC, Admin, OngoingReassignment
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
+from barnabas.protocol.errors import ErrorCode
 
 RATES: Final = ("leader.replication.throttled.rate", "follower.replication.throttled.rate")
 _LEADERS: Final = "leader.replication.throttled.replicas"
@@ -35,31 +37,36 @@ async def limit(
             topics.setdefault(topic, {}).setdefault(name, []).extend(f"{index}:{broker}" for broker in sorted(brokers))
     settings = {topic: {name: ",".join(each) for name, each in found.items()} for topic, found in topics.items()}
     _check(await admin.alter_configs(TOPIC, settings))
-    down = await _down(admin)
-    await set_rate(admin, {each for sources, new in moves.values() for each in (sources - down) | new}, rate)
-
-
-async def set_rate(admin: Admin, brokers: Iterable[int], rate: int) -> None:
-    """Set the throttle on these brokers, in bytes per second."""
-    _check(await admin.alter_configs(BROKER, {str(broker): dict.fromkeys(RATES, str(rate)) for broker in brokers}))
+    involved = {each for sources, new in moves.values() for each in sources | new}
+    await _set_rates(admin, str(rate), involved)
 
 
 async def remove(admin: Admin, topics: Iterable[str]) -> None:
-    """Remove the throttles from all brokers, and from those of these topics that exist.
-
-    A broker that is down keeps its rate. That has no effect once no topic lists throttled replicas on it.
+    """Remove the throttles that no move needs any more: those of these topics, unless a topic is still moving, and
+    those of all brokers, if nothing is moving.
     """
-    described = await admin.describe_topics(sorted(set(topics)))
+    moving = {topic for topic, _ in await admin.list_partition_reassignments()}
+    described = await admin.describe_topics(sorted(set(topics) - moving))
     there = [topic for topic, found in described.items() if not isinstance(found, BrokerError)]
-    brokers = [str(broker.node.id) for broker in (await admin.describe_cluster()).brokers if not broker.fenced]
     if there:
         _check(await admin.alter_configs(TOPIC, {topic: {_LEADERS: None, _FOLLOWERS: None} for topic in there}))
-    _check(await admin.alter_configs(BROKER, {broker: dict.fromkeys(RATES) for broker in brokers}))
+    if not moving:
+        await _set_rates(admin, None)
 
 
-async def _down(admin: Admin) -> set[int]:
-    """The brokers that are down, whose settings cannot be changed now. They send no data either."""
-    return {broker.node.id for broker in (await admin.describe_cluster()).brokers if broker.fenced}
+async def _set_rates(admin: Admin, rate: str | None, chosen: Container[int] | None = None) -> None:
+    """Set or remove the rates of the chosen brokers, or of all. Unregistered brokers have no settings.
+
+    Apache Kafka cannot change the settings of a broker that is down. That must not stop a repair.
+    """
+    brokers = [each.node.id for each in (await admin.describe_cluster()).brokers]
+    changes = {str(broker): dict.fromkeys(RATES, rate) for broker in brokers if chosen is None or broker in chosen}
+    for broker, error in (await admin.alter_configs(BROKER, changes)).items():
+        if error is not None and error.code == ErrorCode.BROKER_NOT_AVAILABLE:
+            then = "; run `barnabas reassign verify` when it is back" if rate is None else ""
+            say(f"barnabas: warning: broker {broker} is down, so its throttle cannot change{then}", err=True)
+        elif error is not None:
+            raise error
 
 
 def _ends_of(replicas: Iterable[int], adding: Iterable[int]) -> tuple[set[int], set[int]]:

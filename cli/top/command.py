@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import sys
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Annotated, Final
 
 import trio
 import typer
 
 from barnabas.cli.access import Access
+from barnabas.cli.moving import with_moves
 from barnabas.cli.options import AsJson, noun
 from barnabas.cli.output import show_json
 from barnabas.cli.session import with_admin
@@ -53,13 +54,27 @@ def top(
         pass
 
 
+class _Looks:
+    """Takes snapshots with their moves. If those are unknown once, it stops asking, so that frames do not wait."""
+
+    def __init__(self) -> None:
+        self._warning: str | None = None
+
+    async def take(self, admin: Admin) -> Snapshot:
+        snapshot = await take(admin)
+        if self._warning is None:
+            topics, self._warning = await with_moves(admin, snapshot.topics)
+            snapshot = replace(snapshot, topics=tuple(topics))
+        return snapshot if self._warning is None else replace(snapshot, failures=(*snapshot.failures, self._warning))
+
+
 async def _one(admin: Admin, interval: float) -> Frame:
     """A frame from two snapshots, or from one if the interval is 0."""
     earlier = None
     if interval:
         earlier = await take(admin)
         await trio.sleep(interval)
-    return make_frame(await take(admin), earlier)
+    return make_frame(await _Looks().take(admin), earlier)
 
 
 async def _watch_until_q(admin: Admin, interval: float) -> None:
@@ -77,7 +92,8 @@ async def _watch(admin: Admin, interval: float) -> None:
 
     from barnabas.cli.top.view import draw
 
-    now: Snapshot = await take(admin)
+    looks = _Looks()
+    now: Snapshot = await looks.take(admin)
     earlier: Snapshot | None = None
     failure = ""
     with Live(screen=True, auto_refresh=False) as live:
@@ -86,7 +102,7 @@ async def _watch(admin: Admin, interval: float) -> None:
             live.update(Group(picture, Text(failure, style="bold red")) if failure else picture, refresh=True)
             await trio.sleep(interval)
             try:
-                earlier, now = now, await take(admin)
+                earlier, now = now, await looks.take(admin)
                 failure = ""
             except ClientError as error:
                 failure = str(error)

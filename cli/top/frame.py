@@ -88,7 +88,7 @@ def make_frame(now: Snapshot, earlier: Snapshot | None) -> Frame:
 
 
 def _is_under_replicated(view: PartitionView) -> bool:
-    return len(view.isr) < len(view.replicas)
+    return bool(view.out_of_sync)
 
 
 def _rates(now: Snapshot, earlier: Snapshot | None) -> dict[Place, float] | None:

@@ -88,7 +88,9 @@ class FakeGroups(FakeAdmin):
     async def group_offsets(self, group: str) -> dict[Place, OffsetAndMetadata]:
         return {place: OffsetAndMetadata(offset) for place, offset in self.committed.items()}
 
-    async def list_offsets(self, points: Mapping[Place, OffsetSpec]) -> dict[Place, ListedOffset | ClientError]:
+    async def list_offsets(
+        self, points: Mapping[Place, OffsetSpec], patience: float = 0
+    ) -> dict[Place, ListedOffset | ClientError]:
         special = {"earliest": 10, "latest": 100}
         return {
             place: self.refusals.get(f"{place[0]}-{place[1]}")

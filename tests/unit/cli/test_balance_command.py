@@ -58,12 +58,15 @@ class Movable(FakeAdmin):
         return found
 
     async def describe_configs(self, kind: int, names: Iterable[str]) -> dict[str, list[ConfigValue] | BrokerError]:
+        if kind != BROKER:
+            return {name: [ConfigValue("min.insync.replicas", "2", "topic", False, False)] for name in names}
         value = {name: "*" if int(name) in self.cordoned else "" for name in names}
         return {name: [ConfigValue("cordoned.log.dirs", value[name], self.source, False, False)] for name in value}
 
     async def alter_configs(self, kind, changes, *, validate_only=False):  # type: ignore[no-untyped-def]
         for name, change in changes.items() if kind == BROKER else ():
-            assert int(name) in self.up
+            if int(name) not in self.up:  # as Apache Kafka does
+                self.refusals[name] = BrokerError(ErrorCode.BROKER_NOT_AVAILABLE, f"broker {name}")
             if change.get("cordoned.log.dirs", "") == "*":
                 self.cordoned.add(int(name))
             elif "cordoned.log.dirs" in change:
@@ -231,8 +234,24 @@ def test_a_dead_broker_is_drained(run: Run, cluster: Movable) -> None:
     done = run("broker", "drain", "3", "--wait", "--throttle", "1MB")
     assert (done.code, "broker 3 is down" in done.err) == (1, True)
     assert "t-1 cannot leave broker 3" in done.err
+    assert "broker 3 is down, so its throttle cannot change" in done.err
     assert 3 not in cluster.replicas()[0]
     assert cluster.replicas()[1] == (3,)
+
+
+def test_an_unregistered_broker_keeps_what_no_other_can_take(run: Run, cluster: Movable) -> None:
+    cluster.up = (1, 2)
+    cluster.add("t", partition(3, 1, leader=1, isr=(1,)), partition(3, 1, 2, leader=1, isr=(1, 2)))
+    done = balance(run, "--yes")
+    assert (done.code, "unregistered" in done.out, "t-1 cannot leave" in done.err) == (0, True, True)
+    assert [sorted(each) for each in cluster.replicas()] == [[1, 2], [1, 2, 3]]
+
+
+def test_a_move_that_holds_up_producers_is_announced(run: Run, cluster: Movable) -> None:
+    cluster.add("t", partition(3))
+    cluster.add("u", partition(3, 1))
+    warnings = [line for line in run("broker", "drain", "3").err.splitlines() if "refuses acks=all" in line]
+    assert [line.split()[2] for line in warnings] == ["t"]
 
 
 def test_a_cordon_is_taken_off(run: Run, cluster: Movable) -> None:

@@ -59,7 +59,9 @@ class FakeCluster(FakeAdmin):
         assert group == "g"
         return {("t", 0): OffsetAndMetadata(10), ("deleted", 0): OffsetAndMetadata(5)}
 
-    async def list_offsets(self, points: Mapping[Place, OffsetSpec]) -> dict[Place, ListedOffset | ClientError]:
+    async def list_offsets(
+        self, points: Mapping[Place, OffsetSpec], patience: float = 0
+    ) -> dict[Place, ListedOffset | ClientError]:
         refused = {place: self.refusals[place[0]] for place in points if place[0] in self.refusals}
         return {place: ListedOffset(self.end) for place in points} | refused
 

@@ -122,7 +122,7 @@ class FakeTop(FakeAdmin):
     async def group_offsets(self, group: str) -> dict[Place, OffsetAndMetadata]:
         return {("t", 0): OffsetAndMetadata(5)}
 
-    async def list_offsets(self, points: Mapping[Place, OffsetSpec]) -> dict[Place, ListedOffset]:
+    async def list_offsets(self, points: Mapping[Place, OffsetSpec], patience: float = 0) -> dict[Place, ListedOffset]:
         self.end += 10
         return {place: ListedOffset(self.end) for place in points}
 
