@@ -171,18 +171,21 @@ class FetchSession:
         "id",
         "last_used_at",
         "news",
+        "owner",
         "partitions",
         "privileged",
         "uses_topic_ids",
         "waiter",
     )
 
-    def __init__(self, *, privileged: bool, uses_topic_ids: bool) -> None:
+    def __init__(self, *, privileged: bool, uses_topic_ids: bool, owner: str | None = None) -> None:
         self.id = NO_SESSION
         self.epoch = next_epoch(INITIAL_EPOCH)
         self.privileged: Final = privileged
         """Whether the client is a follower."""
         self.uses_topic_ids: Final = uses_topic_ids
+        self.owner: Final = owner
+        """The user who opened it. None if permissions are not checked."""
         self.fetcher_epoch = -1
         """The broker epoch of the follower."""
         self.acls: object = None
@@ -362,14 +365,21 @@ class FetchSessionCache:
         uses_topic_ids: bool,
         privileged: bool,
         now: float,
+        owner: str | None = None,
     ) -> FetchContext:
-        """The context of a fetch request. WireError with the session's error code if that is impossible."""
+        """The context of a fetch request. WireError with the session's error code if that is impossible.
+
+        A session does not exist for anyone but its `owner`, because its answers name the owner's topics.
+        """
+        kept = self._sessions.get(session_id)
+        if kept is not None and kept.owner != owner:
+            kept = None
         if epoch in (INITIAL_EPOCH, FINAL_EPOCH):
-            self.remove(session_id)
-            session = FetchSession(privileged=privileged, uses_topic_ids=uses_topic_ids)
+            if kept is not None:
+                self.remove(session_id)
+            session = FetchSession(privileged=privileged, uses_topic_ids=uses_topic_ids, owner=owner)
             _update(session, wanted, ())
             return FetchContext(self, session, epoch, keeps=epoch == INITIAL_EPOCH)
-        kept = self._sessions.get(session_id)
         if kept is None:
             raise WireError(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
         if kept.epoch != epoch:

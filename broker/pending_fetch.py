@@ -263,7 +263,7 @@ class PendingFetch:
                 partition = asked.partition
                 if partition is None or partition.error:
                     asked.partition = None
-                    asked.partition = partition = self._find(asked, look.data)
+                    asked.partition = partition = self._host.find(asked.topic, asked.index)
                 self._look_at(partition, asked, look, min(asked.max_bytes, left), first)
                 if allowed is not None and look.records is not None:
                     look.records = whole_batches(look.records)
@@ -279,20 +279,13 @@ class PendingFetch:
         if allowed is not None and self._bytes >= allowed // 2:
             self._urgent = True  # the quota may never allow `min_bytes`, and whole batches seldom fill it exactly
 
-    def _find(self, asked: SessionPartition, data: PartitionData) -> Partition:
-        try:
-            return self._host.find(asked.topic, asked.index)
-        except WireError as error:
-            if error.code in (ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION):
-                self._lost += 1
-            raise
-
     def _refuse(self, look: _Look, error: ErrorCode) -> None:
         """Errors are reported at once, with one exception.
 
         A topic that does not exist (yet) is reported only when the fetch is answered anyway.
         """
         lost = error in (ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        self._lost += lost
         partition = look.asked.partition
         if partition is not None and not self._params.from_follower:
             partition.statistics.refused_fetches += error != ErrorCode.NOT_LEADER_OR_FOLLOWER

@@ -254,7 +254,7 @@ class _ControllerNode:
         guard = permission_guard(
             settings,
             "controller",
-            lambda: controller.committed_image,
+            lambda: controller.image,  # the one that decisions are made on
             lambda: controller.committed_image.offset >= 0,
             self._audit,
         )

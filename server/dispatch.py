@@ -9,7 +9,7 @@ connection closes.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Coroutine, Iterable, Mapping
+from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from dataclasses import field
 from functools import partial
 from inspect import iscoroutinefunction
@@ -64,7 +64,7 @@ _SOFTWARE: Final = re.compile(r"[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?")
 class Request(Slot, Generic[M]):
     """One request of one connection, from its arrival to its reply."""
 
-    __slots__ = ("_amendments", "api", "body", "connection", "header", "received_at", "subject")
+    __slots__ = ("_amendments", "api", "body", "connection", "header", "received_at", "subject", "unknown_topics")
 
     def __init__(
         self, header: RequestHeader, body: M, connection: Connection, api: Api, received_at: float, size: int
@@ -78,6 +78,8 @@ class Request(Slot, Generic[M]):
         """Seconds of the event loop's clock (trio.current_time())."""
         self.subject: Subject | None = None
         """The sender's rights. None: everybody may do everything."""
+        self.unknown_topics: Sequence[Any] = ()
+        """The entries with unknown topic ids, which the guard has taken out of `body` and will answer."""
         self._amendments: list[Callable[[Any], None]] | None = None
 
     @property

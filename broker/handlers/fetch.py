@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Final
 
-from barnabas.broker.fetch_session import FetchContext, FetchSessionCache, TopicKey
+from barnabas.broker.fetch_session import INITIAL_EPOCH, FetchContext, FetchSessionCache, TopicKey
 from barnabas.broker.leader_hints import LeaderHints
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.pending_fetch import FetchParams, PendingFetch
@@ -25,6 +25,7 @@ from barnabas.server.throttling import consumer_quota
 
 if TYPE_CHECKING:
     from barnabas.broker.replica_manager import ReplicaManager
+    from barnabas.server.rights import Subject
 
 _FIRST_VERSION_BY_ID: Final = 13
 _FIRST_VERSION_WITH_REPLICA_STATE: Final = 15
@@ -69,7 +70,7 @@ class FetchHandler:
         if topics and topics[0].topic_id == METADATA_TOPIC_UUID and self._metadata_log(request):
             return
         try:
-            context = open_context(manager.sessions, request.body, request.version, manager.clock())
+            context = open_context(manager.sessions, request.body, request.version, manager.clock(), request.subject)
         except WireError as error:
             request.reply(FetchResponse(error_code=error.code))
             return
@@ -90,7 +91,9 @@ class FetchHandler:
 
         def may_read(key: TopicKey) -> bool:
             name = key if isinstance(key, str) else name_of(request, key)
-            return name is None or asks(request, (AclOperation.READ, AclResource.TOPIC, name))
+            if name is None:  # the replica of a deleted topic may still be open
+                raise WireError(ErrorCode.UNKNOWN_TOPIC_ID)
+            return asks(request, (AclOperation.READ, AclResource.TOPIC, name))
 
         params.may_read = may_read
 
@@ -107,10 +110,18 @@ class FetchHandler:
         request.reply(response)
 
 
-def open_context(sessions: FetchSessionCache, body: FetchRequest, version: int, now: float) -> FetchContext:
-    """The request's session, after the changes in the request. WireError if there is none."""
+def open_context(
+    sessions: FetchSessionCache, body: FetchRequest, version: int, now: float, subject: Subject | None = None
+) -> FetchContext:
+    """The request's session, after the changes in the request. WireError if there is none.
+
+    A client that may read nothing gets no session, because that could evict another client's.
+    """
     by_id = version >= _FIRST_VERSION_BY_ID
-    has_session = version >= _FIRST_VERSION_WITH_SESSIONS
+    has_session, privileged = version >= _FIRST_VERSION_WITH_SESSIONS, _replica_id(body, version) >= 0
+    epoch = body.session_epoch if has_session else _NO_SESSION_EPOCH
+    if epoch == INITIAL_EPOCH and subject is not None and not privileged:
+        epoch = epoch if subject.may_any(AclOperation.READ, AclResource.TOPIC) else _NO_SESSION_EPOCH
 
     def key(topic: FetchRequest.FetchTopic | FetchRequest.ForgottenTopic) -> TopicKey:
         return topic.topic_id if by_id else topic.topic
@@ -120,12 +131,13 @@ def open_context(sessions: FetchSessionCache, body: FetchRequest, version: int, 
 
     return sessions.open(
         body.session_id if has_session else 0,
-        body.session_epoch if has_session else _NO_SESSION_EPOCH,
+        epoch,
         wanted(),
         ((key(topic), topic.partitions) for topic in body.forgotten_topics_data),
         uses_topic_ids=by_id,
-        privileged=_replica_id(body, version) >= 0,
+        privileged=privileged,
         now=now,
+        owner=None if subject is None else subject.name,
     )
 
 

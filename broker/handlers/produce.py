@@ -101,6 +101,9 @@ class ProduceHandler:
             _refuse_all(body, version, response, refusal)
             self._reply(request, response)
             return
+        for unknown in request.unknown_topics:
+            for data in unknown.partition_data:
+                self._expect_again((unknown.topic_id, data.index), data.records, ErrorCode.UNKNOWN_TOPIC_ID)
         parts = _Parts(request, response)
         for topic, key, batches in _by_topic(body, version):
             answers = ProduceResponse.TopicProduceResponse(name=topic.name, topic_id=topic.topic_id)

@@ -1,7 +1,9 @@
-"""The permissions for requests about groups, transactions and settings that `needs.py` cannot express."""
+"""The permissions for requests about groups, transactions, settings and tokens that `needs.py` cannot express."""
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from functools import partial
 from typing import Any, Final, cast
 
 from barnabas.metadata.records import ResourceType
@@ -21,19 +23,33 @@ from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFe
 from barnabas.protocol.messages.produce import ProduceRequest
 from barnabas.protocol.record_batch import looks_transactional
 from barnabas.server.dispatch import Request
-from barnabas.server.permissions.needs import Each, Find, Whole, asks, name_of, named, refuse, subject_of
+from barnabas.server.permissions.needs import (
+    Each,
+    Verdict,
+    Whole,
+    asks,
+    refuse,
+    rule,
+    sort_out,
+    subject_of,
+    topic_of,
+)
 from barnabas.server.permissions.operations import ON_GROUP
 from barnabas.server.principal import Principal
-from barnabas.server.rights import Action, on_cluster
+from barnabas.server.rights import on_cluster
 
 _OF_GROUP: Final = 0
 _OF_TRANSACTION: Final = 1
 _FIRST_COORDINATORS_OF_MANY: Final = 4
 _FIRST_OFFSETS_OF_MANY: Final = 8
 _FIRST_TXN_BY_BROKERS: Final = 4
+_EACH_GROUP: Final = Each(AclOperation.DESCRIBE, AclResource.GROUP, "groups/group_id")
+_ONE_GROUP: Final = Whole(AclOperation.DESCRIBE, AclResource.GROUP, "group_id")
+_CONFIGURED: Final = {ResourceType.TOPIC: AclResource.TOPIC, ResourceType.GROUP: AclResource.GROUP}
 _HIDDEN_TOPICS: Final = "The group has described topic(s) that the client is not authorized to describe."
 
 
+@rule("key", "coordinator_keys")
 def find_coordinator(request: Request) -> bool:
     """DESCRIBE on each group or transactional id. Only nodes look for the coordinators of share groups."""
     kind = request.body.key_type
@@ -42,11 +58,14 @@ def find_coordinator(request: Request) -> bool:
     resource = AclResource.GROUP if kind == _OF_GROUP else AclResource.TRANSACTIONAL_ID
     if request.version < _FIRST_COORDINATORS_OF_MANY:
         return Whole(AclOperation.DESCRIBE, resource, "key")(request)
-    return Each("coordinator_keys", named(AclOperation.DESCRIBE, resource, None))(request)
+    return Each(AclOperation.DESCRIBE, resource, "coordinator_keys")(request)
 
 
+@rule("subscribed_topic_names", "subscribed_topic_regex", "topic_partitions")
 def consumer_group_heartbeat(request: Request[ConsumerGroupHeartbeatRequest]) -> bool:
-    """A member may only name topics that it may describe."""
+    """A member may only name topics that it may describe. The coordinator matches a pattern only with such topics
+    (`Caller.may_see`), and only compares the member's partitions with those that it has assigned.
+    """
     for name in request.body.subscribed_topic_names or ():
         if not asks(request, (AclOperation.DESCRIBE, AclResource.TOPIC, name)):
             refuse(request, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
@@ -54,6 +73,7 @@ def consumer_group_heartbeat(request: Request[ConsumerGroupHeartbeatRequest]) ->
     return True
 
 
+@rule()
 def group_operations(request: Request) -> bool:
     """The answer says what the client may do with each group."""
     subject = subject_of(request)
@@ -67,12 +87,13 @@ def group_operations(request: Request) -> bool:
     return True
 
 
+@rule()
 def consumer_group_describe(request: Request) -> bool:
     """A group is hidden if it reads a topic that the client may not describe."""
     subject = subject_of(request)
 
     def hide(answer: ConsumerGroupDescribeResponse) -> None:
-        for group in answer.groups:
+        for index, group in enumerate(answer.groups):
             names = {
                 partitions.topic_name
                 for member in group.members
@@ -80,74 +101,78 @@ def consumer_group_describe(request: Request) -> bool:
                 for partitions in assignment.topic_partitions
             }
             if not all(subject.may((AclOperation.DESCRIBE, AclResource.TOPIC, name)) for name in names):
-                group.error_code, group.error_message = ErrorCode.TOPIC_AUTHORIZATION_FAILED, _HIDDEN_TOPICS
-                group.members = []
+                answer.groups[index] = ConsumerGroupDescribeResponse.DescribedGroup(
+                    group_id=group.group_id,
+                    error_code=ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+                    error_message=_HIDDEN_TOPICS,
+                )
 
     request.amend(hide)
     return True
 
 
-class OffsetFetch:
-    """DESCRIBE on each group and each topic."""
-
-    def __init__(self) -> None:
-        self._groups: Final = Each("groups", named(AclOperation.DESCRIBE, AclResource.GROUP, "group_id"))
-        self._group: Final = Whole(AclOperation.DESCRIBE, AclResource.GROUP, "group_id")
-
-    def __call__(self, request: Request[OffsetFetchRequest]) -> bool:
-        of_many = request.version >= _FIRST_OFFSETS_OF_MANY
-        if not (self._groups if of_many else self._group)(request):
-            return False
-        for group in request.body.groups if of_many else [request.body]:
-            self._check_topics(request, group)
-        return True
-
-    def _check_topics(self, request: Request[OffsetFetchRequest], group: Any) -> None:
-        """`group` is an item of the request, or the request itself in versions that have only one group."""
-        if group.topics is None:
-            request.amend(lambda answer: _show_topics(request, _answer_of(answer, group)))
-            return
-        denied = [topic for topic in group.topics if not _may_describe(request, topic, asked=True)]
-        if denied:
-            group.topics = [topic for topic in group.topics if topic not in denied]
-            request.amend(lambda answer: _add_denied(_answer_of(answer, group), denied))
+@rule("group_id", "topics/name", "groups/group_id", "groups/topics/name", "groups/topics/topic_id")
+def offset_fetch(request: Request[OffsetFetchRequest]) -> bool:
+    """DESCRIBE on each group and each topic. Before v8, the request and the answer are themselves the only group."""
+    body, of_many = request.body, request.version >= _FIRST_OFFSETS_OF_MANY
+    if not (_EACH_GROUP if of_many else _ONE_GROUP)(request):
+        return False
+    groups: list[Any] = body.groups if of_many else [body]
+    refusals: list[dict[ErrorCode, list[Any]]] = []
+    for group in groups:
+        allowed, refused = sort_out(request, group.topics or (), _offsets_of_topic)
+        refusals.append(refused)
+        if refused:
+            group.topics = allowed
+    named = {_topic_of_offsets(request, topic) for group in groups for topic in group.topics or ()}
+    request.amend(partial(_show_offsets, request, named, refusals))
+    return True
 
 
-def _answer_of(answer: OffsetFetchResponse, group: Any) -> Any:
-    if isinstance(group, OffsetFetchRequest):
-        return answer
-    return next(each for each in answer.groups if each.group_id == group.group_id)
+def _topic_of_offsets(request: Request, entry: Any) -> str | None:
+    return topic_of(request, entry) if hasattr(entry, "topic_id") else entry.name
 
 
-def _may_describe(request: Request, item: Any, *, asked: bool) -> bool:
-    name = item.name or name_of(request, getattr(item, "topic_id", bytes(16)))
-    if name is None:
-        return True
-    action = AclOperation.DESCRIBE, AclResource.TOPIC, name
-    return asks(request, action) if asked else subject_of(request).may(action)
+def _offsets_of_topic(request: Request, entry: Any) -> Verdict:
+    name = _topic_of_offsets(request, entry)
+    return ErrorCode.UNKNOWN_TOPIC_ID if name is None else (AclOperation.DESCRIBE, AclResource.TOPIC, name)
 
 
-def _show_topics(request: Request, group: Any) -> None:
-    group.topics = [topic for topic in group.topics if _may_describe(request, topic, asked=False)]
-
-
-def _add_denied(group: Any, denied: list[Any]) -> None:
-    if group.error_code:
-        return
-    of_many = not isinstance(group, OffsetFetchResponse)
-    new = OffsetFetchResponse
-    for asked in denied:
-        partition = new.OffsetFetchResponsePartitions if of_many else new.OffsetFetchResponsePartition
-        partitions: list[Any] = [
-            partition(partition_index=index, committed_offset=-1, error_code=ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-            for index in asked.partition_indexes
+def _show_offsets(
+    request: Request,
+    named: Collection[str | None],
+    refusals: list[dict[ErrorCode, list[Any]]],
+    answer: OffsetFetchResponse,
+) -> None:
+    """`named` topics stay even if their permission has just been revoked. Without them, a consumer would start over."""
+    may = subject_of(request).may
+    groups: list[Any] = answer.groups if request.version >= _FIRST_OFFSETS_OF_MANY else [answer]
+    for group in groups:
+        group.topics = [
+            topic
+            for topic in group.topics
+            if topic.name in named or may((AclOperation.DESCRIBE, AclResource.TOPIC, topic.name))
         ]
-        topic: Any = new.OffsetFetchResponseTopic(name=asked.name, partitions=partitions)
-        if of_many:
-            topic = new.OffsetFetchResponseTopics(name=asked.name, topic_id=asked.topic_id, partitions=partitions)
-        group.topics.append(topic)
+    for group, refused in zip(groups, refusals, strict=False):  # refused groups come last
+        if not group.error_code:
+            group.topics += [_without_offsets(group, each, code) for code, asked in refused.items() for each in asked]
 
 
+def _without_offsets(group: Any, asked: Any, code: ErrorCode) -> Any:
+    new = OffsetFetchResponse
+    if isinstance(group, OffsetFetchResponse):
+        topic: Any = new.OffsetFetchResponseTopic(name=asked.name)
+        new_partition: Any = new.OffsetFetchResponsePartition
+    else:
+        topic = new.OffsetFetchResponseTopics(name=asked.name, topic_id=asked.topic_id)
+        new_partition = new.OffsetFetchResponsePartitions
+    topic.partitions = [
+        new_partition(partition_index=index, committed_offset=-1, error_code=code) for index in asked.partition_indexes
+    ]
+    return topic
+
+
+@rule("transactional_id")
 def produce_in_transaction(request: Request[ProduceRequest]) -> bool:
     """Transactional records need WRITE on their transactional id."""
     transactional_id = request.body.transactional_id
@@ -164,6 +189,7 @@ def _has_transactional_records(body: ProduceRequest) -> bool:
     return any(records is not None and looks_transactional(records) for records in batches)
 
 
+@rule("transactional_id")
 def init_producer_id(request: Request[InitProducerIdRequest]) -> bool:
     """Without a transactional id it is enough to be able to write to some topic."""
     subject, transactional_id = subject_of(request), request.body.transactional_id
@@ -187,6 +213,7 @@ def _refuse_producer(request: Request[InitProducerIdRequest], code: ErrorCode) -
     request.reply(InitProducerIdResponse(error_code=code, producer_id=-1, producer_epoch=-1))
 
 
+@rule("transactions", "v3_and_below_transactional_id", "v3_and_below_topics/name")
 def add_partitions_to_txn(request: Request[AddPartitionsToTxnRequest]) -> bool:
     """Since v4 only brokers send this. In earlier versions, a transaction gets all partitions or none."""
     body = request.body
@@ -208,24 +235,24 @@ def add_partitions_to_txn(request: Request[AddPartitionsToTxnRequest]) -> bool:
     return False
 
 
-def config_of(operation: AclOperation) -> Find:
-    """The settings of brokers, their loggers and clients' metrics belong to the cluster."""
-    resources = {ResourceType.TOPIC: AclResource.TOPIC, ResourceType.GROUP: AclResource.GROUP}
+class Configs(Each):
+    """An operation on each topic and group. The settings of brokers, loggers and client metrics belong to the cluster.
 
-    def find(_: Request, item: Any) -> Action:
-        resource = resources.get(item.resource_type)
-        return on_cluster(operation) if resource is None else (operation, resource, item.resource_name)
+    With `only`, this node checks these types, and forwards the others to the controller without acting on them.
+    """
 
-    return find
+    def __init__(self, operation: AclOperation, *, only: Collection[ResourceType] | None = None) -> None:
+        super().__init__(operation, AclResource.CLUSTER, "resources/resource_name")
+        self._only: Final = only
+
+    def needed(self, request: Request, entry: Any) -> Verdict:
+        if self._only is not None and entry.resource_type not in self._only:
+            return None
+        resource = _CONFIGURED.get(entry.resource_type)
+        return on_cluster(self._operation) if resource is None else (self._operation, resource, entry.resource_name)
 
 
-def logger_config(request: Request, item: Any) -> Action | None:
-    """A broker changes the levels of its loggers itself. The controller checks everything else."""
-    if item.resource_type != ResourceType.BROKER_LOGGER:
-        return None
-    return config_of(AclOperation.ALTER_CONFIGS)(request, item)
-
-
+@rule()
 def create_delegation_token(request: Request[CreateDelegationTokenRequest]) -> bool:
     """Everybody may create their own tokens. Since v3, CREATE_TOKENS on a user allows creating that user's tokens."""
     body = request.body
@@ -249,15 +276,19 @@ def create_delegation_token(request: Request[CreateDelegationTokenRequest]) -> b
     return False
 
 
+@rule()
 def describe_delegation_token(request: Request) -> bool:
-    """Owners and renewers see a token. So do others with DESCRIBE on it, or DESCRIBE_TOKENS on its owner."""
+    """Its owner, requester and renewers see a token. So do others with DESCRIBE on it, or DESCRIBE_TOKENS on its
+    owner.
+    """
     subject = subject_of(request)
 
     def is_shown(token: DescribeDelegationTokenResponse.DescribedDelegationToken) -> bool:
         owner = f"{token.principal_type}:{token.principal_name}"
+        requester = f"{token.token_requester_principal_type}:{token.token_requester_principal_name}"
         renewers = [f"{renewer.principal_type}:{renewer.principal_name}" for renewer in token.renewers]
         return (
-            subject.name in (owner, *renewers)
+            subject.name in (owner, requester, *renewers)
             or subject.may((AclOperation.DESCRIBE, AclResource.DELEGATION_TOKEN, token.token_id))
             or subject.may((AclOperation.DESCRIBE_TOKENS, AclResource.USER, owner))
         )

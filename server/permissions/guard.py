@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from inspect import iscoroutinefunction
 from typing import Any, Final, Literal, cast
 
 from barnabas.protocol.acls import AclOperation
 from barnabas.protocol.api_keys import ApiKey
-from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.errors import ErrorCode, LocalProtocolError
+from barnabas.server.apis import served_request_class
 from barnabas.server.dispatch import Handler, Request
+from barnabas.server.permissions.coverage import unchecked
 from barnabas.server.permissions.needs import Need, refuse
 from barnabas.server.permissions.table import NODE, needs_of
 from barnabas.server.rights import Rights, Subject, on_cluster
@@ -26,6 +28,8 @@ class PermissionGuard:
 
     def __call__(self, key: ApiKey, handler: Handler) -> Handler:
         needs = needs_of(key, self._node)
+        if open_fields := unchecked(served_request_class(key), needs):
+            raise LocalProtocolError(f"the permissions of {key.name} do not cover {', '.join(open_fields)}")
         admits, is_for_nodes = _together(needs), needs == [NODE]
 
         async def handle_soon(request: Request[Any]) -> None:
@@ -64,7 +68,7 @@ class PermissionGuard:
         return False
 
 
-def _together(needs: Sequence[Need]) -> Need:
+def _together(needs: Sequence[Need]) -> Callable[[Request], bool]:
     """Combine the needs into one. Produce has two, so that case must be as cheap as possible."""
     if len(needs) == 1:
         return needs[0]

@@ -1,8 +1,11 @@
 """The building blocks with which `table.py` describes an API's permissions.
 
 A need sees a request before the handler does, and returns whether the handler may run. If it returns False, it has
-already answered. Many requests name several resources. The handler then gets only the allowed part, and the errors for
-the rest are added to its answer.
+already answered. Many requests name several resources. The need then resolves each entry to one name, and decides on
+that name. The handler gets only the allowed entries, and the errors for the rest are added to its answer.
+
+Whether a resource exists never lets an entry through. Permissions are on names, and a topic id never gets another name.
+So the decision still holds if the handler waits, or sees a newer image than the need did.
 """
 
 from __future__ import annotations
@@ -15,7 +18,7 @@ from typing import Any, Final, Protocol, TypeAlias
 from barnabas.protocol.acls import AclOperation, AclResource
 from barnabas.protocol.error_replies import error_reply, part_reply
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.message import ResponseMessage
+from barnabas.protocol.message import ResponseMessage, Struct
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.server.dispatch import Request
 from barnabas.server.rights import Action, Subject, on_cluster
@@ -28,15 +31,38 @@ DENIED: Final = {
     AclResource.DELEGATION_TOKEN: ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED,
     AclResource.USER: ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED,
 }
+EVERYTHING: Final = ""
+"""The path of the request itself."""
 
-Find: TypeAlias = Callable[[Request, Any], "Action | None"]
-"""The permission that an item of the request needs. None: no permission."""
+Verdict: TypeAlias = Action | ErrorCode | None
+"""The permission that an entry needs, or the error that it gets whoever sends it. None: another node decides."""
 
 
 class Need(Protocol):
     """See the module's text."""
 
+    @property
+    def covers(self) -> tuple[str, ...]:
+        """The fields whose resources it checks, as paths like `topics/name` (see `coverage.py`)."""
+        ...
+
     def __call__(self, request: Request, /) -> bool: ...
+
+
+class Rule:
+    """A need that is written as a function."""
+
+    def __init__(self, covers: tuple[str, ...], admits: Callable[[Request], bool]) -> None:
+        self.covers: Final = covers
+        self._admits: Final = admits
+
+    def __call__(self, request: Request) -> bool:
+        return self._admits(request)
+
+
+def rule(*covers: str) -> Callable[[Callable[[Request], bool]], Rule]:
+    """Decorates a function that checks the resources in these fields."""
+    return partial(Rule, covers)
 
 
 class Whole:
@@ -52,6 +78,7 @@ class Whole:
         *,
         unless: AclOperation | None = None,
     ) -> None:
+        self.covers: Final = (field or EVERYTHING,)
         self._operation: Final = operation
         self._resource: Final = resource
         self._field: Final = field
@@ -71,71 +98,117 @@ class Whole:
 
 
 class Each:
-    """Each item in a field of the request needs the permission that `find` returns. A sender who may perform `unless`
-    on the cluster needs nothing else. With `always`, the handler runs even if no item is left.
+    """Each entry of a list needs an operation on the resource that it names. `groups/group_id` is a field of each
+    entry, and `group_ids` is a list of names.
+
+    A sender who may perform `unless` on the cluster needs nothing else. With `always`, the handler runs even if no
+    entry is left.
     """
 
-    def __init__(self, field: str, find: Find, *, unless: AclOperation | None = None, always: bool = False) -> None:
-        self._field: Final = field
+    def __init__(
+        self,
+        operation: AclOperation,
+        resource: AclResource,
+        path: str,
+        *,
+        unless: AclOperation | None = None,
+        always: bool = False,
+    ) -> None:
+        self.covers: tuple[str, ...] = (path,)
+        self._operation: Final = operation
+        self._resource: Final = resource
+        self._list, _, self._name = path.partition("/")
         self._always: Final = always
-        self._find: Final = find
         self._unless: Final = None if unless is None else on_cluster(unless)
 
     def __call__(self, request: Request) -> bool:
-        find, may = self._find, subject_of(request).may
-        items = getattr(request.body, self._field) or ()
-        for item in items:
-            action = find(request, item)
-            if action is not None and not may(action):
-                break
-        else:
-            return True
+        may = subject_of(request).may
         if self._unless is not None and may(self._unless):
             return True
-        return self._split(request, items)
+        for entry in getattr(request.body, self._list) or ():
+            verdict = self.needed(request, entry)
+            if not isinstance(verdict, tuple) or not may(verdict):
+                return self._split(request)
+        return True
 
-    def _split(self, request: Request, items: Iterable[Any]) -> bool:
-        allowed = []
-        denied: dict[ErrorCode, list[Any]] = {}
-        noted: dict[Action, bool] = {}
-        for item in items:
-            action = find = self._find(request, item)
-            if find is not None and action not in noted:
-                noted[find] = asks(request, find)
-            if action is None or noted[action]:
-                allowed.append(item)
-            else:
-                denied.setdefault(DENIED[action[1]], []).append(item)
-        for code, refused in denied.items():
+    def needed(self, request: Request, entry: Any) -> Verdict:
+        """Resolve one entry."""
+        return self._operation, self._resource, getattr(entry, self._name) if self._name else entry
+
+    def _split(self, request: Request) -> bool:
+        allowed, refused = sort_out(request, getattr(request.body, self._list), self.needed)
+        for code, entries in refused.items():
             part = copy(request.body)
-            setattr(part, self._field, refused)
+            setattr(part, self._list, entries)
             add_to_answer(request, part_reply(part, request.version, code))
-        setattr(request.body, self._field, allowed)
-        return bool(allowed) or self._always or answer_without_handler(request)
+        setattr(request.body, self._list, allowed)
+        request.unknown_topics = refused.get(ErrorCode.UNKNOWN_TOPIC_ID, ())
+        return bool(allowed or request.unknown_topics) or self._always or answer_without_handler(request)
+
+
+class Topics(Each):
+    """Like `Each`, for entries that have a topic's name or its id. The handler never gets an id that is not known."""
+
+    def __init__(
+        self, operation: AclOperation, path: str, *, unless: AclOperation | None = None, always: bool = False
+    ) -> None:
+        super().__init__(operation, AclResource.TOPIC, path, unless=unless, always=always)
+        self.covers = (path, f"{self._list}/topic_id")
+
+    def needed(self, request: Request, entry: Any) -> Verdict:
+        name = topic_of(request, entry, self._name)
+        return ErrorCode.UNKNOWN_TOPIC_ID if name is None else (self._operation, AclResource.TOPIC, name)
 
 
 class Shown:
-    """The answer has only those items that the sender may see. `groups/topics` are the topics of each group."""
+    """The answer has only the entries that the sender may describe. `groups/topics/name` names each group's topics."""
 
-    def __init__(self, field: str, find: Find, *, unless: AclOperation | None = None) -> None:
-        self._field: Final = field
-        self._find: Final = find
+    covers: Final = ()
+
+    def __init__(self, resource: AclResource, path: str, *, unless: AclOperation | None = None) -> None:
+        self._resource: Final = resource
+        *self._outer, self._list, self._name = path.split("/")
         self._unless: Final = None if unless is None else on_cluster(unless)
 
     def __call__(self, request: Request) -> bool:
         if self._unless is None or not subject_of(request).may(self._unless):
-            request.amend(partial(self._filter, request))
+            request.amend(partial(self._filter, subject_of(request)))
         return True
 
-    def _filter(self, request: Request, answer: ResponseMessage) -> None:
-        outer, _, inner = self._field.rpartition("/")
-        for holder in getattr(answer, outer) if outer else [answer]:
-            shown = []
-            for item in getattr(holder, inner):
-                action = self._find(request, item)
-                if action is None or subject_of(request).may(action):
-                    shown.append(item)
-            setattr(holder, inner, shown)
+    def _filter(self, subject: Subject, answer: ResponseMessage) -> None:
+        holders: list[Any] = [answer]
+        for field in self._outer:
+            holders = [inner for holder in holders for inner in getattr(holder, field)]
+        for holder in holders:
+            shown = [
+                entry
+                for entry in getattr(holder, self._list)
+                if subject.may((AclOperation.DESCRIBE, self._resource, getattr(entry, self._name)))
+            ]
+            setattr(holder, self._list, shown)
+
+
+def sort_out(
+    request: Request, entries: Iterable[Any], needed: Callable[[Request, Any], Verdict]
+) -> tuple[list[Any], dict[ErrorCode, list[Any]]]:
+    """The allowed entries, and the others by their errors.
+
+    Each resource is decided once, however often it is named. A refused entry that is repeated is answered once.
+    """
+    allowed = []
+    refused: dict[ErrorCode, dict[str, Any]] = {}
+    errors: dict[Action, ErrorCode | None] = {}
+    for entry in entries:
+        verdict = needed(request, entry)
+        if isinstance(verdict, tuple):
+            if verdict not in errors:
+                errors[verdict] = None if asks(request, verdict) else DENIED[verdict[1]]
+            verdict = errors[verdict]
+        if verdict is None:
+            allowed.append(entry)
+        else:
+            refused.setdefault(verdict, {}).setdefault(repr(entry), entry)
+    return allowed, {code: [*distinct.values()] for code, distinct in refused.items()}
 
 
 def subject_of(request: Request) -> Subject:
@@ -153,27 +226,23 @@ def asks(request: Request, action: Action) -> bool:
     return False
 
 
-def named(operation: AclOperation, resource: AclResource, field: str | None = "name") -> Find:
-    """For an item that has the resource's name in a field, or is the name itself."""
-    if field is None:
-        return lambda request, item: (operation, resource, item)
-    return lambda request, item: (operation, resource, getattr(item, field))
+def topic_of(request: Request, entry: Any, name_field: str = "name") -> str | None:
+    """The name of the topic that an entry means. None if it has an id that is not known.
+
+    A name beside an id must not count, because handlers go by the id.
+    """
+    if entry.topic_id != ZERO_UUID:
+        return name_of(request, entry.topic_id)
+    name: str | None = getattr(entry, name_field, None)
+    return name if name or _has_field(entry, name_field, request.version) else None
 
 
-def topic(operation: AclOperation) -> Find:
-    """For an item that has a topic's name or id. A topic that does not exist is left to the handler."""
-
-    def find(request: Request, item: Any) -> Action | None:
-        name = item.name or name_of(request, item.topic_id)
-        return None if name is None else (operation, AclResource.TOPIC, name)
-
-    return find
+def _has_field(entry: Struct, name: str, version: int) -> bool:
+    return any(field[0] == name and field[2][0] <= version <= field[2][1] for field in entry.FIELDS)
 
 
 def name_of(request: Request, topic_id: bytes) -> str | None:
     """The name of the topic with this id. None if there is none."""
-    if topic_id == ZERO_UUID:
-        return None
     found = subject_of(request).rights.image().topics.by_id.get(topic_id)
     return None if found is None else found.name
 
@@ -187,11 +256,11 @@ def refuse(request: Request, code: ErrorCode) -> None:
 
 
 def add_to_answer(request: Request, part: ResponseMessage) -> None:
-    """Add the items of this answer to the one that the handler will give."""
+    """Add the entries of this answer to the one that the handler will give."""
 
     def add(answer: ResponseMessage) -> None:
         if getattr(answer, "error_code", ErrorCode.NONE):
-            return  # A top-level error covers all items.
+            return  # A top-level error covers all entries.
         for field in part.FIELDS:
             value = getattr(part, field[0])
             if isinstance(value, list) and value:
@@ -201,7 +270,7 @@ def add_to_answer(request: Request, part: ResponseMessage) -> None:
 
 
 def answer_without_handler(request: Request) -> bool:
-    """Nothing is left for the handler, so answer with only the added items."""
+    """Nothing is left for the handler, so answer with only the added entries."""
     wants_none = getattr(request.body, "acks", None) == 0
     request.reply(None if wants_none else part_reply(request.body, request.version, ErrorCode.NONE))
     return False

@@ -1,11 +1,15 @@
 """The table of permissions: what each API needs, on the listeners of brokers and of controllers.
 
-A request that a broker forwards is checked by the controller, with the client's principal. For example:
+For example:
 
-    Whole(ALTER)                               ALTER on the cluster, or the whole request is refused
-    Whole(READ, GROUP, "group_id")             READ on the group that the field names
-    Each("topics", topic(DELETE))              DELETE on each topic. The handler gets only the allowed ones.
-    Shown("groups", named(DESCRIBE, GROUP, …)) The answer leaves out what the client may not see.
+    Whole(ALTER)                         ALTER on the cluster, or the whole request is refused
+    Whole(READ, GROUP, "group_id")       READ on the group that the field names
+    Each(DELETE, GROUP, "groups_names")  DELETE on each group. The handler gets only the allowed ones.
+    Topics(WRITE, "topic_data/name")     The same for topics that are named by name or by id.
+    Shown(GROUP, "groups/group_id")      The answer leaves out what the client may not describe.
+
+A line must check every resource that its request can name (`coverage.py`). The controller checks forwarded requests,
+with the client's principal. If a broker does more than forward a request, it needs a line too.
 """
 
 from __future__ import annotations
@@ -13,13 +17,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final, Literal
 
+from barnabas.metadata.records import ResourceType
 from barnabas.protocol.acls import AclOperation, AclResource
 from barnabas.protocol.api_keys import ApiKey
-from barnabas.server.apis import FORWARDED
+from barnabas.server.apis import APIS
 from barnabas.server.permissions.groups import (
-    OffsetFetch,
+    Configs,
     add_partitions_to_txn,
-    config_of,
     consumer_group_describe,
     consumer_group_heartbeat,
     create_delegation_token,
@@ -27,10 +31,10 @@ from barnabas.server.permissions.groups import (
     find_coordinator,
     group_operations,
     init_producer_id,
-    logger_config,
+    offset_fetch,
     produce_in_transaction,
 )
-from barnabas.server.permissions.needs import Each, Need, Shown, Whole, named, topic
+from barnabas.server.permissions.needs import EVERYTHING, Each, Need, Rule, Shown, Topics, Whole
 from barnabas.server.permissions.topics import (
     DeleteTopics,
     Metadata,
@@ -47,25 +51,28 @@ TOPIC, GROUP, TRANSACTIONAL_ID = AclResource.TOPIC, AclResource.GROUP, AclResour
 
 _GROUP_MEMBER: Final = Whole(READ, GROUP, "group_id")
 _TRANSACTION: Final = Whole(WRITE, TRANSACTIONAL_ID, "transactional_id")
+_BY_CONTROLLER: Final = Rule((EVERYTHING,), lambda request: True)
 NODE: Final = Whole(CLUSTER_ACTION)
 """The sender is another node."""
 
 ON_BROKERS: Final[Mapping[ApiKey, Sequence[Need]]] = {
     # Records
-    ApiKey.PRODUCE: [produce_in_transaction, Each("topic_data", topic(WRITE))],
+    ApiKey.PRODUCE: [produce_in_transaction, Topics(WRITE, "topic_data/name")],
     ApiKey.FETCH: [fetch],
-    ApiKey.LIST_OFFSETS: [Each("topics", named(DESCRIBE, TOPIC))],
-    ApiKey.OFFSET_FOR_LEADER_EPOCH: [Each("topics", named(DESCRIBE, TOPIC, "topic"), unless=CLUSTER_ACTION)],
-    ApiKey.DELETE_RECORDS: [Each("topics", named(DELETE, TOPIC))],
+    ApiKey.LIST_OFFSETS: [Each(DESCRIBE, TOPIC, "topics/name")],
+    ApiKey.OFFSET_FOR_LEADER_EPOCH: [Each(DESCRIBE, TOPIC, "topics/topic", unless=CLUSTER_ACTION)],
+    ApiKey.DELETE_RECORDS: [Each(DELETE, TOPIC, "topics/name")],
     # The cluster
     ApiKey.METADATA: [Metadata()],
     ApiKey.DESCRIBE_CLUSTER: [describe_cluster],
     ApiKey.DESCRIBE_TOPIC_PARTITIONS: [describe_topic_partitions],
     ApiKey.DESCRIBE_LOG_DIRS: [Whole(DESCRIBE)],
     ApiKey.ALTER_REPLICA_LOG_DIRS: [Whole(ALTER)],
-    # Settings
-    ApiKey.INCREMENTAL_ALTER_CONFIGS: [Each("resources", logger_config)],
-    ApiKey.DESCRIBE_CONFIGS: [Each("resources", config_of(DESCRIBE_CONFIGS))],
+    # Topics and settings
+    ApiKey.CREATE_TOPICS: [_BY_CONTROLLER],  # the handler only sends it again
+    ApiKey.ALTER_CONFIGS: [Configs(ALTER_CONFIGS, only=[ResourceType.BROKER])],
+    ApiKey.INCREMENTAL_ALTER_CONFIGS: [Configs(ALTER_CONFIGS, only=[ResourceType.BROKER, ResourceType.BROKER_LOGGER])],
+    ApiKey.DESCRIBE_CONFIGS: [Configs(DESCRIBE_CONFIGS)],
     ApiKey.LIST_CONFIG_RESOURCES: [Whole(DESCRIBE_CONFIGS)],
     # Metrics of clients
     ApiKey.GET_TELEMETRY_SUBSCRIPTIONS: [],
@@ -83,41 +90,41 @@ ON_BROKERS: Final[Mapping[ApiKey, Sequence[Need]]] = {
     ApiKey.LEAVE_GROUP: [_GROUP_MEMBER],
     ApiKey.CONSUMER_GROUP_HEARTBEAT: [_GROUP_MEMBER, consumer_group_heartbeat],
     ApiKey.CONSUMER_GROUP_DESCRIBE: [
-        Each("group_ids", named(DESCRIBE, GROUP, None)),
+        Each(DESCRIBE, GROUP, "group_ids"),
         group_operations,
         consumer_group_describe,
     ],
-    ApiKey.DESCRIBE_GROUPS: [Each("groups", named(DESCRIBE, GROUP, None)), group_operations],
-    ApiKey.LIST_GROUPS: [Shown("groups", named(DESCRIBE, GROUP, "group_id"), unless=DESCRIBE)],
-    ApiKey.DELETE_GROUPS: [Each("groups_names", named(DELETE, GROUP, None))],
-    ApiKey.OFFSET_COMMIT: [_GROUP_MEMBER, Each("topics", topic(READ))],
-    ApiKey.OFFSET_FETCH: [OffsetFetch()],
-    ApiKey.OFFSET_DELETE: [Whole(DELETE, GROUP, "group_id"), Each("topics", named(READ, TOPIC), always=True)],
+    ApiKey.DESCRIBE_GROUPS: [Each(DESCRIBE, GROUP, "groups"), group_operations],
+    ApiKey.LIST_GROUPS: [Shown(GROUP, "groups/group_id", unless=DESCRIBE)],
+    ApiKey.DELETE_GROUPS: [Each(DELETE, GROUP, "groups_names")],
+    ApiKey.OFFSET_COMMIT: [_GROUP_MEMBER, Topics(READ, "topics/name")],
+    ApiKey.OFFSET_FETCH: [offset_fetch],
+    ApiKey.OFFSET_DELETE: [Whole(DELETE, GROUP, "group_id"), Each(READ, TOPIC, "topics/name", always=True)],
     # Transactions
     ApiKey.INIT_PRODUCER_ID: [init_producer_id],
     ApiKey.ADD_PARTITIONS_TO_TXN: [add_partitions_to_txn],
     ApiKey.ADD_OFFSETS_TO_TXN: [_TRANSACTION, _GROUP_MEMBER],
-    ApiKey.TXN_OFFSET_COMMIT: [_TRANSACTION, _GROUP_MEMBER, Each("topics", topic(READ))],
+    ApiKey.TXN_OFFSET_COMMIT: [_TRANSACTION, _GROUP_MEMBER, Topics(READ, "topics/name")],
     ApiKey.END_TXN: [_TRANSACTION],
     ApiKey.WRITE_TXN_MARKERS: [Whole(CLUSTER_ACTION, unless=ALTER)],
     ApiKey.DESCRIBE_TRANSACTIONS: [
-        Each("transactional_ids", named(DESCRIBE, TRANSACTIONAL_ID, None)),
-        Shown("transaction_states/topics", named(DESCRIBE, TOPIC, "topic")),
+        Each(DESCRIBE, TRANSACTIONAL_ID, "transactional_ids"),
+        Shown(TOPIC, "transaction_states/topics/topic"),
     ],
-    ApiKey.LIST_TRANSACTIONS: [Shown("transaction_states", named(DESCRIBE, TRANSACTIONAL_ID, "transactional_id"))],
-    ApiKey.DESCRIBE_PRODUCERS: [Each("topics", named(READ, TOPIC))],
+    ApiKey.LIST_TRANSACTIONS: [Shown(TRANSACTIONAL_ID, "transaction_states/transactional_id")],
+    ApiKey.DESCRIBE_PRODUCERS: [Each(READ, TOPIC, "topics/name")],
 }
 
 ON_CONTROLLERS: Final[Mapping[ApiKey, Sequence[Need]]] = {
     # Topics and settings
     ApiKey.CREATE_TOPICS: [create_topics],
-    ApiKey.DELETE_TOPICS: [DeleteTopics("topics"), DeleteTopics("topic_names")],
-    ApiKey.CREATE_PARTITIONS: [Each("topics", named(ALTER, TOPIC))],
+    ApiKey.DELETE_TOPICS: [DeleteTopics("topics/name"), DeleteTopics("topic_names")],
+    ApiKey.CREATE_PARTITIONS: [Each(ALTER, TOPIC, "topics/name")],
     ApiKey.ELECT_LEADERS: [Whole(ALTER)],
     ApiKey.ALTER_PARTITION_REASSIGNMENTS: [Whole(ALTER)],
     ApiKey.LIST_PARTITION_REASSIGNMENTS: [Whole(DESCRIBE)],
-    ApiKey.ALTER_CONFIGS: [Each("resources", config_of(ALTER_CONFIGS))],
-    ApiKey.INCREMENTAL_ALTER_CONFIGS: [Each("resources", config_of(ALTER_CONFIGS))],
+    ApiKey.ALTER_CONFIGS: [Configs(ALTER_CONFIGS)],
+    ApiKey.INCREMENTAL_ALTER_CONFIGS: [Configs(ALTER_CONFIGS)],
     # The cluster
     ApiKey.DESCRIBE_CLUSTER: [Whole(ALTER), describe_cluster],
     ApiKey.DESCRIBE_QUORUM: [Whole(DESCRIBE)],
@@ -156,4 +163,4 @@ def needs_of(key: ApiKey, node: Literal["broker", "controller"]) -> Sequence[Nee
     """The API's needs. KeyError if it has no line."""
     if node == "controller":
         return ON_CONTROLLERS[key]
-    return ON_BROKERS.get(key, ()) if key in FORWARDED else ON_BROKERS[key]
+    return [_BY_CONTROLLER] if APIS[key].broker == "forward" else ON_BROKERS[key]

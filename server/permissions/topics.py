@@ -10,6 +10,7 @@ from barnabas.protocol.acls import AclOperation, AclResource
 from barnabas.protocol.error_replies import part_reply
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.create_topics import CreateTopicsResponse
+from barnabas.protocol.messages.delete_topics import DeleteTopicsRequest, DeleteTopicsResponse
 from barnabas.protocol.messages.describe_topic_partitions import (
     DescribeTopicPartitionsRequest,
     DescribeTopicPartitionsResponse,
@@ -17,14 +18,17 @@ from barnabas.protocol.messages.describe_topic_partitions import (
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
 from barnabas.protocol.types import METADATA_TOPIC_UUID, ZERO_UUID
 from barnabas.server.dispatch import Request
-from barnabas.server.permissions.needs import Each, asks, name_of, subject_of, topic
+from barnabas.server.permissions.needs import Each, Topics, Verdict, asks, rule, subject_of
 from barnabas.server.permissions.operations import ON_CLUSTER, ON_TOPIC
 from barnabas.server.rights import Action, on_cluster
 
 _FIRST_FETCH_WITH_REPLICA_STATE: Final = 15
 _FIRST_METADATA_BY_ID: Final = 12
+_DESCRIBED: Final = Each(AclOperation.DESCRIBE, AclResource.TOPIC, "topics/name")
+_CREATED: Final = Each(AclOperation.CREATE, AclResource.TOPIC, "topics/name", unless=AclOperation.CREATE)
 
 
+@rule("topics", "forgotten_topics_data")
 def fetch(request: Request) -> bool:
     """Followers and readers of the metadata log copy everything. For consumers, the handler checks each topic, because
     a fetch session covers more topics than the request names.
@@ -39,32 +43,40 @@ def fetch(request: Request) -> bool:
     return False
 
 
-class Metadata:
-    """DESCRIBE makes a topic visible. CREATE, on the topic or the cluster, lets the request create it automatically."""
+class Metadata(Topics):
+    """DESCRIBE makes a topic visible. CREATE, on the topic or the cluster, lets the request create it automatically.
+
+    A request that has ids asks only for those, as in Kafka. Its names are dropped.
+    """
 
     def __init__(self) -> None:
-        self._named: Final = Each("topics", self._needed, always=True)
+        super().__init__(AclOperation.DESCRIBE, "topics/name", always=True)
 
     def __call__(self, request: Request[MetadataRequest]) -> bool:
-        body = request.body
-        by_id = any(each.name is None or each.topic_id != ZERO_UUID for each in body.topics or ())
-        if by_id and request.version < _FIRST_METADATA_BY_ID:
-            return True  # the handler refuses the whole request
+        body, entry = request.body, MetadataRequest.MetadataRequestTopic
+        ids = dict.fromkeys(each.topic_id for each in body.topics or () if each.topic_id != ZERO_UUID)
+        names_nothing = any(each.name is None and each.topic_id == ZERO_UUID for each in body.topics or ())
+        if names_nothing or (ids and request.version < _FIRST_METADATA_BY_ID):
+            body.topics = [entry(name=each.name or "", topic_id=each.topic_id) for each in body.topics or ()]
+            request.reply(part_reply(body, request.version, ErrorCode.INVALID_REQUEST))
+            return False
+        if ids:
+            body.topics = [entry(name=None, topic_id=topic_id) for topic_id in ids]
         wants_all = body.topics is None or (request.version == 0 and not body.topics)
-        self._named(request)
+        super().__call__(request)
         nothing_left = request.version == 0 and not wants_all and not body.topics  # in v0, that means all topics
         request.amend(lambda answer: _describe(request, answer, wants_all=wants_all, without=nothing_left))
         return True
 
-    def _needed(self, request: Request[MetadataRequest], item: MetadataRequest.MetadataRequestTopic) -> Action | None:
-        action = topic(AclOperation.DESCRIBE)(request, item)
-        if action is None or not subject_of(request).may(action) or not request.body.allow_auto_topic_creation:
-            return action
-        rights = subject_of(request).rights
-        exists = rights.image().topics.by_name(action[2]) is not None
-        if exists or not rights.creates_topics or subject_of(request).may(on_cluster(AclOperation.CREATE)):
-            return action
-        return AclOperation.CREATE, AclResource.TOPIC, action[2]
+    def needed(self, request: Request[MetadataRequest], entry: MetadataRequest.MetadataRequestTopic) -> Verdict:
+        verdict, subject = super().needed(request, entry), subject_of(request)
+        if not isinstance(verdict, tuple) or not subject.may(verdict) or not request.body.allow_auto_topic_creation:
+            return verdict
+        # If the topic vanishes before the handler looks, the controller checks CREATE.
+        exists = subject.rights.image().topics.by_name(verdict[2]) is not None
+        if exists or not subject.rights.creates_topics or subject.may(on_cluster(AclOperation.CREATE)):
+            return verdict
+        return AclOperation.CREATE, AclResource.TOPIC, verdict[2]
 
 
 def _describe(request: Request, answer: MetadataResponse, *, wants_all: bool, without: bool) -> None:
@@ -77,8 +89,6 @@ def _describe(request: Request, answer: MetadataResponse, *, wants_all: bool, wi
         denied = each.error_code == ErrorCode.TOPIC_AUTHORIZATION_FAILED
         if not denied and (without or (wants_all and not subject.may(_describing(each.name)))):
             continue
-        if denied and each.topic_id != ZERO_UUID:
-            each.name = None  # do not reveal the name to a client that asked by id
         if body.include_topic_authorized_operations and each.name and not denied:
             operations = subject.operations(AclResource.TOPIC, each.name, ON_TOPIC)
             each = copy(each)
@@ -97,6 +107,7 @@ def cluster_operations(request: Request) -> int:
     return subject_of(request).operations(resource, name, ON_CLUSTER)
 
 
+@rule()
 def describe_cluster(request: Request) -> bool:
     """Everybody may know the brokers. The answer says what the client may do."""
 
@@ -108,6 +119,7 @@ def describe_cluster(request: Request) -> bool:
     return True
 
 
+@rule("topics/name", "cursor/topic_name")
 def describe_topic_partitions(request: Request[DescribeTopicPartitionsRequest]) -> bool:
     """Like Metadata. A cursor may name a hidden topic, and the next page then begins after it."""
     body, subject = request.body, subject_of(request)
@@ -120,7 +132,7 @@ def describe_topic_partitions(request: Request[DescribeTopicPartitionsRequest]) 
 
     request.amend(describe)
     if body.topics:
-        is_shown = Each("topics", _described)(request)
+        is_shown = _DESCRIBED(request)
         return is_shown and _moves_cursor(request, lambda name: subject.may(_describing(name)))
     if body.cursor is not None and body.cursor.partition_index < 0:
         return True  # the handler refuses it
@@ -147,6 +159,7 @@ def _moves_cursor(request: Request[DescribeTopicPartitionsRequest], is_there: Ca
     return True
 
 
+@rule("topics/name")
 def create_topics(request: Request) -> bool:
     """CREATE on the cluster or on each topic. Only DESCRIBE_CONFIGS shows the settings of the new topic."""
     subject = subject_of(request)
@@ -159,36 +172,45 @@ def create_topics(request: Request) -> bool:
                 each.configs, each.num_partitions, each.replication_factor = [], -1, -1
 
     request.amend(hide_configs)
-    return Each("topics", _created, unless=AclOperation.CREATE)(request)
+    return _CREATED(request)
 
 
-class DeleteTopics:
-    """DELETE on the cluster, or on each topic. DESCRIBE shows whether a topic exists."""
+class DeleteTopics(Topics):
+    """DELETE on the cluster, or on each topic. A sender with only DESCRIBE learns whether a topic exists."""
 
-    def __init__(self, field: str) -> None:
-        self._each: Final = Each(field, self._needed, unless=AclOperation.DELETE)
+    def __init__(self, path: str) -> None:
+        super().__init__(AclOperation.DELETE, path, unless=AclOperation.DELETE)
 
     def __call__(self, request: Request) -> bool:
-        return self._each(request)
+        is_admitted = super().__call__(request)
+        if is_admitted and request.unknown_topics:
+            request.amend(_without_deleted)
+        return is_admitted
 
-    def _needed(self, request: Request, item: Any) -> Action | None:
-        name = item if isinstance(item, str) else item.name or name_of(request, item.topic_id)
-        if name is None:
-            return None
-        exists = subject_of(request).rights.image().topics.by_name(name) is not None
-        operation = AclOperation.DELETE
-        if not exists or not subject_of(request).may(_describing(name)):
-            operation = AclOperation.DESCRIBE
-        return operation, AclResource.TOPIC, name
+    def needed(self, request: Request, entry: str | DeleteTopicsRequest.DeleteTopicState) -> Verdict:
+        if isinstance(entry, str):
+            verdict: Verdict = AclOperation.DELETE, AclResource.TOPIC, entry
+        elif (entry.name is None) == (entry.topic_id == ZERO_UUID):
+            return ErrorCode.INVALID_REQUEST
+        else:
+            verdict = super().needed(request, entry)
+        if not isinstance(verdict, tuple):
+            return verdict
+        subject, name = subject_of(request), verdict[2]
+        if not subject.may(_describing(name)):
+            return _describing(name)
+        if not subject.may(verdict) and subject.rights.image().topics.by_name(name) is None:
+            return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+        return verdict
+
+
+def _without_deleted(answer: DeleteTopicsResponse) -> None:
+    """A request that a broker has sent again gets its first answer. The ids that it deleted are unknown by now."""
+    deleted = {each.topic_id for each in answer.responses if each.error_code == ErrorCode.NONE}
+    answer.responses = [
+        each for each in answer.responses if each.error_code == ErrorCode.NONE or each.topic_id not in deleted
+    ]
 
 
 def _describing(name: str | None) -> Action:
     return AclOperation.DESCRIBE, AclResource.TOPIC, name or ""
-
-
-def _described(_: Request, item: Any) -> Action:
-    return _describing(item.name)
-
-
-def _created(_: Request, item: Any) -> Action:
-    return AclOperation.CREATE, AclResource.TOPIC, item.name

@@ -153,6 +153,7 @@ class FakeRequest:
         self.header = SimpleNamespace(client_id=client_id, api_version=version)
         self.connection = connection or SimpleNamespace(listener="PLAINTEXT")
         self.subject = None
+        self.unknown_topics = ()
         self.replies: list[Any] = []
         self.closed: str | None = None
 
