@@ -26,19 +26,6 @@ from barnabas.client.producer import Producer
 from barnabas.protocol.errors import ErrorCode
 from barnabas.server.authorization import STANDARD
 
-_JAAS: Final = 'PlainLoginModule required username="node" password="n" user_node="n" user_ops="o" user_alice="a";'
-_SETTINGS: Final[dict[str, object]] = {
-    "listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT",
-    "sasl.enabled.mechanisms": "PLAIN",
-    "sasl.mechanism.controller.protocol": "PLAIN",
-    "sasl.mechanism.inter.broker.protocol": "PLAIN",
-    "listener.name.controller.plain.sasl.jaas.config": _JAAS,
-    "listener.name.plaintext.plain.sasl.jaas.config": _JAAS,
-    "authorizer.class.name": STANDARD,
-    "super.users": "User:node;User:ops",
-    "broker.session.timeout.ms": 2000,
-    "broker.heartbeat.interval.ms": 500,
-}
 _TOPIC: Final = "guarded"
 _PATIENCE: Final = 30.0
 _SOON: Final = 5.0
@@ -55,25 +42,39 @@ def run_seed(seed: int) -> None:
     async def script(cluster: Cluster) -> None:
         cluster.start()
         await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
-        async with _client(cluster, "ops", "o") as ops, trio.open_nursery() as nursery:
-            await _insist(lambda: Admin(ops).create_topics([NewTopic(_TOPIC, 1, 3)]))
-            async with _client(cluster, "alice", "a") as alice, Producer(alice) as producer:
+        async with logged_in(cluster, "ops") as ops, trio.open_nursery() as nursery:
+            await insist(lambda: Admin(ops).create_topics([NewTopic(_TOPIC, 1, 3)]))
+            async with logged_in(cluster, "alice") as alice, Producer(alice) as producer:
                 for number in range(_ROUNDS):
                     await _give_and_take(cluster, Admin(ops), alice, producer, _PATIENCE if number else _SOON)
                     if number == 0:  # until then every connection stays, and only permissions change
                         nursery.start_soon(kill_nodes, cluster, rng)
             nursery.cancel_scope.cancel()
 
-    play(seed, script, controllers=3, brokers=3, settings=_SETTINGS)
+    play(seed, script, controllers=3, brokers=3, settings=guarded_settings("alice"))
 
 
-def _client(cluster: Cluster, user: str, password: str) -> ClientCluster:
+def guarded_settings(*users: str) -> dict[str, object]:
+    """For a cluster with these users, beside the super users "node" and "ops". Each has its name as its password."""
+    passwords = " ".join(f'user_{user}="{user}"' for user in ("node", "ops", *users))
+    jaas = f'PlainLoginModule required username="node" password="node" {passwords};'
+    return {
+        "listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT",
+        "sasl.enabled.mechanisms": "PLAIN",
+        "sasl.mechanism.controller.protocol": "PLAIN",
+        "sasl.mechanism.inter.broker.protocol": "PLAIN",
+        "listener.name.controller.plain.sasl.jaas.config": jaas,
+        "listener.name.plaintext.plain.sasl.jaas.config": jaas,
+        "authorizer.class.name": STANDARD,
+        "super.users": "User:node;User:ops",
+        "broker.session.timeout.ms": 2000,
+        "broker.heartbeat.interval.ms": 500,
+    }
+
+
+def logged_in(cluster: Cluster, user: str) -> ClientCluster:
     return cluster.client(
-        "client-0",
-        security_protocol="SASL_PLAINTEXT",
-        sasl_mechanism="PLAIN",
-        sasl_username=user,
-        sasl_password=password,
+        "client-0", security_protocol="SASL_PLAINTEXT", sasl_mechanism="PLAIN", sasl_username=user, sasl_password=user
     )
 
 
@@ -82,14 +83,14 @@ async def _give_and_take(
 ) -> None:
     """`patience`: seconds until an idle consumer must have heard that it may not read any more."""
     acls = [Acl(AclResource.TOPIC, _TOPIC, "User:alice", each) for each in (AclOperation.READ, AclOperation.WRITE)]
-    await _insist(lambda: ops.create_acls(acls))
+    await insist(lambda: ops.create_acls(acls))
     await _until_allowed(lambda: producer.send(_TOPIC, b"x", timestamp=1))
     async with Consumer(alice) as consumer:
         await _until_allowed(lambda: consumer.assign({(_TOPIC, 0): "earliest"}))
         records = aiter(consumer)
         await _until_allowed(lambda: anext(records))
         await trio.sleep(_IDLE)
-        await _insist(lambda: ops.delete_acls(AclFilter(name=_TOPIC)))
+        await insist(lambda: ops.delete_acls(AclFilter(name=_TOPIC)))
         await until(lambda: _is_closed(cluster), _PATIENCE, "a broker does not hear of the end of a permission")
         with trio.move_on_after(patience):
             await _until_refused(lambda: anext(records))
@@ -104,7 +105,7 @@ def _is_closed(cluster: Cluster) -> bool:
     return cluster.is_ready() and not any(len(image_of(node).acls) for node in cluster.brokers)
 
 
-async def _insist(call: Callable[[], Awaitable[Any]]) -> None:
+async def insist(call: Callable[[], Awaitable[Any]]) -> None:
     """Ask until a controller has decided."""
     limit = trio.current_time() + _PATIENCE
     while True:
