@@ -87,6 +87,7 @@ def _answers(seed: int, user: str, draws: int, secrets: _Secrets) -> list[tuple[
     async def script(cluster: Cluster) -> None:
         cluster.start()
         await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
+        await until(lambda: len(cluster.newest_image.cluster.controllers) == 3, _PATIENCE, "a controller is missing")
         async with AsyncExitStack() as stack:
             ops = await stack.enter_async_context(logged_in(cluster, "ops"))
             twin = _Twin(cluster, ops, user, secrets)
