@@ -49,6 +49,7 @@ from barnabas.server.quorum import LeaderInfo, Quorum
 from barnabas.server.quorum_config import bootstrap_servers, metadata_log_config, raft_config, snapshot_limits
 from barnabas.server.quorum_handlers import QuorumHandlers
 from barnabas.server.request_metrics import add_server_metrics
+from barnabas.server.security_settings import check_controllers_login
 from barnabas.server.settings import Settings
 from barnabas.server.timers import Timers
 from barnabas.storage.checkpoint import META_PROPERTIES, CorruptCheckpoint, MetaProperties
@@ -208,6 +209,8 @@ class _ControllerNode:
     def _assemble(self, metadata_log: MetadataLog) -> None:
         settings, environment, node_id = self._settings, self._environment, self._owner.node_id
         listener, listeners = controller_listener(settings), controller_listener_names(settings)
+        voter_ids = [voter.key.id for voter in metadata_log.voters.latest.voters]
+        check_controllers_login(settings, is_alone=voter_ids == [node_id])
         self._quorum = Quorum(
             identity=Identity(
                 cluster_id=self._owner.cluster_id,

@@ -54,7 +54,7 @@ def check_node(settings: Settings, role: Role) -> None:
         lambda: _raise(_security_missing(settings)),
         lambda: check_security_values(settings),
         lambda: check_security_at_start(settings, role),
-        lambda: check_controllers_login(settings, _controllers(settings) if role == "controller" else 0),
+        lambda: check_controllers_login(settings, is_alone=role != "controller" or _controllers(settings) <= 1),
         lambda: _check_authorizer(settings, role),
         lambda: _check_test_controls(settings),
         lambda: _raise(_nobody_served(settings, role)),

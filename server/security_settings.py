@@ -100,11 +100,11 @@ def check_security_at_start(settings: Settings, role: str) -> None:
     _raise(settings, _unread(settings, role))
 
 
-def check_controllers_login(settings: Settings, controllers: int) -> None:
-    """Raise SettingsError if this many controllers could not log in to each other."""
+def check_controllers_login(settings: Settings, *, is_alone: bool) -> None:
+    """Raise SettingsError if other controllers could not log in to this one."""
     name, own = "sasl.mechanism.controller.protocol", controller_listener_names(settings)[:1]
     mechanism = str(settings.peek(name))
-    if controllers > 1 and mechanism.startswith("SCRAM") and any(_has_login(settings, each) for each in own):
+    if not is_alone and mechanism.startswith("SCRAM") and any(_has_login(settings, each) for each in own):
         reason = (
             f"controllers cannot log in to each other with {mechanism}: SCRAM users are in the metadata, which "
             "controllers can read only after they have elected a leader. Use certificates or PLAIN on the listener "
