@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Literal, Unpack, overload
 if TYPE_CHECKING:
     from barnabas.cli.secure.access import ClientAccess
     from barnabas.client.security import SecuritySettings
+    from barnabas.testing.arguments import Topics
     from barnabas.testing.processes import Cluster
     from barnabas.testing.running import Kafka
 
@@ -28,7 +29,8 @@ def embedded(
     *,
     directory: Path | str | None = None,
     port: int = 0,
-    overrides: dict[str, str] | None = None,
+    overrides: Mapping[str, Any] | None = None,
+    settings: Mapping[str, Any] | None = None,
     secure: Literal[False] = False,
 ) -> AbstractContextManager[str]: ...
 
@@ -38,7 +40,8 @@ def embedded(
     *,
     directory: Path | str | None = None,
     port: int = 0,
-    overrides: dict[str, str] | None = None,
+    overrides: Mapping[str, Any] | None = None,
+    settings: Mapping[str, Any] | None = None,
     secure: Literal[True],
 ) -> AbstractContextManager[ClientAccess]: ...
 
@@ -47,7 +50,8 @@ def embedded(
     *,
     directory: Path | str | None = None,
     port: int = 0,
-    overrides: dict[str, str] | None = None,
+    overrides: Mapping[str, Any] | None = None,
+    settings: Mapping[str, Any] | None = None,
     secure: bool = False,
 ) -> AbstractContextManager[Any]:
     """One controller and one broker in a background thread of this process; yields `bootstrap.servers`.
@@ -58,14 +62,16 @@ def embedded(
         directory: the data directory. The default is a temporary one, which is removed at the end. Writes to it are not
             synced to disk.
         port: the broker's port. 0 chooses a free one.
-        overrides: settings of both nodes, under Kafka's names.
+        settings, overrides: two names for the settings of both nodes, under Kafka's names.
         secure: encrypt all connections, and require a password from clients. The block then gets a `ClientAccess`,
             which has the settings for each client: `Producer(access.bootstrap, **access.barnabas)`.
 
     Raises:
         EmbeddedError: the nodes did not start. The message says why.
     """
-    return _embedded(directory, port, overrides or {}, secure)
+    from barnabas.testing.arguments import settings_text
+
+    return _embedded(directory, port, settings_text(overrides, settings), secure)
 
 
 @contextmanager
@@ -83,25 +89,35 @@ def _embedded(
 
 def kafka(
     *,
-    topics: Mapping[str, int] | None = None,
+    topics: Topics | None = None,
     brokers: int = 1,
     secure: bool = False,
-    overrides: dict[str, str] | None = None,
+    overrides: Mapping[str, Any] | None = None,
+    settings: Mapping[str, Any] | None = None,
     directory: Path | str | None = None,
+    kafka_version: str | float | None = None,
 ) -> AbstractContextManager[Kafka]:
     """A cluster that a test can inspect and disrupt: `with kafka(topics={"orders": 3}) as running`.
 
     Args:
-        topics: topics to create, with their numbers of partitions.
+        topics: topics to create: names, or a dict with their numbers of partitions or the arguments of `create_topic`.
         brokers: one broker runs in this process, and more run in processes of their own.
         secure: encrypt all connections, and require a password from clients. `Kafka.access` has their settings.
-        overrides: settings of all nodes, under Kafka's names.
+        settings, overrides: two names for the settings of all nodes, under Kafka's names.
         directory: the directory for the data. By default a temporary one, which is removed at the end.
+        kafka_version: a release of Apache Kafka to `pretend`.
     """
+    from barnabas.testing.arguments import at_least_one, new_topics, settings_text
     from barnabas.testing.running import running_kafka
 
+    at_least_one(brokers=brokers)
     return running_kafka(
-        topics=topics or {}, brokers=brokers, secure=secure, overrides=overrides or {}, directory=directory
+        topics=new_topics(topics),
+        brokers=brokers,
+        secure=secure,
+        overrides=settings_text(overrides, settings),
+        directory=directory,
+        kafka_version=kafka_version,
     )
 
 
@@ -134,7 +150,8 @@ def cluster(
     controllers: int = 1,
     directory: Path | str | None = None,
     base_port: int | None = None,
-    overrides: dict[str, str] | None = None,
+    overrides: Mapping[str, Any] | None = None,
+    settings: Mapping[str, Any] | None = None,
     secure: bool = False,
     ready_timeout: float = 180.0,
 ) -> AbstractContextManager[Cluster]:
@@ -145,21 +162,23 @@ def cluster(
         controllers: the number of controllers.
         directory: the directory for all files. By default a temporary one, which is removed at the end.
         base_port: the first broker's port (see `barnabas dev`). By default a free range is chosen.
-        overrides: settings of all nodes, under Kafka's names.
+        settings, overrides: two names for the settings of all nodes, under Kafka's names.
         secure: encrypt all connections, and require a password from clients. `Cluster.access` has their settings.
         ready_timeout: the seconds that all nodes have to become ready.
 
     Raises:
         ClusterError: a node did not start in time. The text has the node's own messages.
     """
+    from barnabas.testing.arguments import at_least_one, settings_text
     from barnabas.testing.processes import start_cluster
 
+    at_least_one(brokers=brokers, controllers=controllers)
     return start_cluster(
         brokers=brokers,
         controllers=controllers,
         directory=Path(directory) if directory is not None else None,
         base_port=base_port,
-        overrides=overrides or {},
+        overrides=settings_text(overrides, settings),
         secure=secure,
         ready_timeout=ready_timeout,
     )

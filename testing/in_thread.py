@@ -85,8 +85,11 @@ class _Nodes:
         security: LocalSecurity | None,
         *,
         is_scratch: bool,
+        broker_overrides: Mapping[str, str],
+        cluster_id: str | None,
     ) -> None:
         """`is_scratch`: the directory is removed at the end."""
+        self._broker_overrides, self._chosen_id = broker_overrides, cluster_id
         self._directory, self._port, self._overrides, self._security = directory, port, overrides, security
         self._is_scratch = is_scratch
         self.started: Final = threading.Event()
@@ -158,6 +161,7 @@ class _Nodes:
                 "http.listener": "none",
                 **(_ONE_BROKER if role == "broker" else {}),
                 **self._overrides,
+                **(self._broker_overrides if role == "broker" else {}),
             }
         )
         format_directory(
@@ -180,7 +184,7 @@ class _Nodes:
         kept = self._directory / "cluster.id"
         if not kept.exists():
             self._directory.mkdir(parents=True, exist_ok=True)
-            kept.write_text(uuid_text(os.urandom(16)), encoding="ascii")
+            kept.write_text(self._chosen_id or uuid_text(os.urandom(16)), encoding="ascii")
         return kept.read_text(encoding="ascii")
 
 
@@ -195,13 +199,20 @@ class Embedded:
 
 @contextlib.contextmanager
 def embedded(
-    *, directory: Path | str | None, port: int, overrides: Mapping[str, str], secure: bool = False
+    *,
+    directory: Path | str | None,
+    port: int,
+    overrides: Mapping[str, str],
+    secure: bool = False,
+    broker_overrides: Mapping[str, str] | None = None,
+    cluster_id: str | None = None,
+    is_scratch: bool = False,
 ) -> Iterator[Embedded]:
-    """See `barnabas.testing.embedded`."""
+    """See `barnabas.testing.embedded`. `is_scratch`: the caller will remove the directory, so it needs no syncs."""
     set_up_embedded()
     raise_limit()  # never lowered again: other code may have opened more files by then
     with contextlib.ExitStack() as stack:
-        is_scratch = directory is None
+        is_scratch = is_scratch or directory is None
         if directory is None:
             directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="barnabas-"))
         security = None
@@ -209,7 +220,15 @@ def embedded(
             from barnabas.cli.secure.local import LocalSecurity  # imports all of cryptography
 
             security = LocalSecurity(Path(directory) / "secure")
-        nodes = _Nodes(Path(directory), port, overrides, security, is_scratch=is_scratch)
+        nodes = _Nodes(
+            Path(directory),
+            port,
+            overrides,
+            security,
+            is_scratch=is_scratch,
+            broker_overrides=broker_overrides or {},
+            cluster_id=cluster_id,
+        )
         thread = threading.Thread(target=nodes.run, name="barnabas-embedded", daemon=True)
         thread.start()
         if not nodes.started.wait(START_SECONDS):

@@ -9,7 +9,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -46,6 +46,8 @@ class ClusterNode:
     directory: Path
     log: Path
     _dev_directory: Path
+    _paused: set[int | None] = field(default_factory=set, compare=False)
+    """The id of the process that `pause` has stopped, if any."""
 
     @property
     def name(self) -> str:
@@ -61,6 +63,16 @@ class ClusterNode:
         cluster = json.loads((self._dev_directory / "cluster.json").read_text(encoding="utf-8"))
         pid: int | None = next(node["pid"] for node in cluster["nodes"] if node["id"] == self.id)
         return pid
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether `pause` has stopped the current process."""
+        return bool(self._paused) and self.pid in self._paused
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the node has a process that is not paused."""
+        return self.pid is not None and not self.is_paused
 
     def kill(self) -> None:
         """Kill the process with SIGKILL, and return when it is gone."""
@@ -79,10 +91,12 @@ class ClusterNode:
     def pause(self) -> None:
         """Pause the process with SIGSTOP. Its connections stay open."""
         self._act("pause")
+        self._paused.add(self.pid)
 
     def resume(self) -> None:
         """Resume a paused process with SIGCONT."""
         self._act("resume")
+        self._paused.clear()
 
     def ready(self) -> bool:
         """Whether the node reports that it is ready."""
@@ -147,7 +161,7 @@ class Cluster:
 
     def revive(self) -> None:
         """Bring back all nodes that were killed, stopped or paused. Returns when they are ready."""
-        away = [node for node in self.nodes if not node.ready()]
+        away = [node for node in self.nodes if not node.is_running or not node.ready()]
         for node in away:
             if node.pid is None:
                 node.start(wait=False)
@@ -156,9 +170,12 @@ class Cluster:
         for node in away:
             node.wait_ready()
 
-    def node(self, node_id: int) -> ClusterNode:
-        """The node with that id."""
-        return next(node for node in self.nodes if node.id == node_id)
+    def node(self, node_id: int | str) -> ClusterNode:
+        """The node with that id, or with a name such as `broker-1`."""
+        for node in self.nodes:
+            if node_id in (node.id, node.name):
+                return node
+        raise ClusterError(f"there is no node {node_id}, only {', '.join(node.name for node in self.nodes)}")
 
 
 @contextlib.contextmanager

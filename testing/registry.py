@@ -14,6 +14,7 @@ from barnabas.client.security import SecuritySettings
 from barnabas.net.transport import TcpNetwork
 from barnabas.registry.process import run_registry
 from barnabas.registry.settings import RegistrySettings
+from barnabas.server.chosen_failures import FIXTURE_CLIENT_ID
 from barnabas.server.failure import cause_of
 from barnabas.server.logging import set_up_embedded
 from barnabas.testing.errors import ClusterError
@@ -52,7 +53,8 @@ class _Thread:
     async def _main(self) -> None:
         self._token = trio.lowlevel.current_trio_token()
         with self._scope:
-            async with Cluster(self._settings.bootstrap, **self._security) as cluster, trio.open_nursery() as nursery:
+            cluster = Cluster(self._settings.bootstrap, client_id=FIXTURE_CLIENT_ID, **self._security)
+            async with cluster, trio.open_nursery() as nursery:
                 self.url = await nursery.start(run_registry, self._settings, cluster, TcpNetwork())
                 self.started.set()
 

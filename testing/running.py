@@ -4,20 +4,27 @@ from __future__ import annotations
 
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
+from datetime import timedelta
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.cli.dev.leaders import move_coordinator, move_leader
-from barnabas.cli.dev.orders import OrderRefused, order
-from barnabas.client.admin import NewTopic
-from barnabas.client.admin_types import TopicDescription
-from barnabas.client.blocking import Admin, Consumer
+from barnabas.cli.dev.orders import OrderRefused
+from barnabas.client.admin import TOPIC, NewTopic
+from barnabas.client.arguments import nouns, rules
+from barnabas.client.deserializer import RecordDeserializer
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord
-from barnabas.testing import schema_registry
-from barnabas.testing.errors import ClusterError
+from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.index import APIS
+from barnabas.testing import isolation, schema_registry
+from barnabas.testing.arguments import Topics, new_topic, new_topics, release_name
+from barnabas.testing.connections import POLL_SECONDS, Connections, wait_until
+from barnabas.testing.errors import ClusterError, NotRestored
+from barnabas.testing.isolation import successes
+from barnabas.testing.lag import count_records, partitions_of, unread_starts
 
 if TYPE_CHECKING:
     from barnabas.cli.secure.access import ClientAccess
@@ -26,8 +33,8 @@ if TYPE_CHECKING:
 
 CONTROLS: Final = {"barnabas.test.controls": "true", "http.listener": "127.0.0.1:0"}
 TIMEOUT: Final = 30.0
-_POLL_SECONDS: Final = 0.01
-_OFFSETS: Final = "__consumer_offsets"
+Decoder = Callable[[bytes], Any] | RecordDeserializer[Any]
+"""A function such as `json.loads`, or a `SchemaDeserializer`."""
 
 
 class Kafka:
@@ -52,23 +59,23 @@ class Kafka:
         """The settings for clients, if the cluster is secure."""
         self.cluster: Final = cluster
         """The processes, if there are any: they can be killed, stopped and paused."""
-        self._controls: Final = controls
+        self._own: Final = Connections(bootstrap, controls, access, cluster)
         self._settings: Final[Mapping[str, Any]] = {} if access is None else access.barnabas
-        self._closing: Final = ExitStack()
         self._registry: Final = ExitStack()
         self._registry_url: str | None = None
+        self._ahead = 0.0
+        """The seconds by which the brokers' clocks were moved."""
+        self._is_pretending = False
 
     def __repr__(self) -> str:
         return f"<Kafka at {self.bootstrap}>"
 
     def close(self) -> None:
         """Close the connections of this object. The cluster keeps running."""
-        self._stop_registry()
-        self._closing.close()
-
-    @cached_property
-    def _admin(self) -> Admin:
-        return self._closing.enter_context(Admin(self.bootstrap, **self._settings))
+        try:
+            self._stop_registry()
+        finally:
+            self._own.close()
 
     @property
     def schema_registry(self) -> str:
@@ -84,38 +91,42 @@ class Kafka:
 
     # Topics and records
 
-    def create_topic(self, name: str, partitions: int = 1, **settings: str) -> None:
-        """Create a topic. In `settings`, write underscores for dots: `cleanup_policy="compact"`."""
-        configs = {setting.replace("_", "."): value for setting, value in settings.items()}
-        new = NewTopic(name, partitions, configs=configs)
-        _raise_any(self._admin.call(lambda admin: admin.create_topics([new])))
+    def create_topic(self, name: str, partitions: int = 1, replication_factor: int = -1, **settings: Any) -> None:
+        """Create a topic. In `settings`, write underscores for dots: `cleanup_policy="compact", retention_ms=1000`."""
+        self.create_topics([new_topic(name, partitions, replication_factor, **settings)])
+
+    def create_topics(self, topics: Topics | None) -> None:
+        """Create several topics, given as for the marker: `["orders"]` or `{"orders": 3}`."""
+        if wanted := new_topics(topics):
+            successes(self._own.admin.create_topics(wanted))
+            self._let_brokers_agree()
+
+    def _let_brokers_agree(self) -> None:
+        if self.cluster is not None:
+            self._own.catch_up()
 
     def records(
-        self,
-        topic: str,
-        *,
-        key: Callable[[bytes], Any] | None = None,
-        value: Callable[[bytes], Any] | None = None,
-        committed: bool = False,
+        self, topic: str, *, key: Decoder | None = None, value: Decoder | None = None, committed: bool = False
     ) -> list[ConsumerRecord[Any, Any]]:
         """Every record of a topic, partition by partition. Empty if there is no such topic.
 
         `key` and `value` decode, as in `value=json.loads`. `committed` leaves out the records of open or aborted
         transactions.
         """
-        partitions = self._partitions(topic)
-        if not partitions:
+        of_key, plain_key = _decoders(key, "key")
+        of_value, plain_value = _decoders(value, "value")
+        places = partitions_of(self._own.admin, rules.text(topic, "topic"))
+        if not places:
             return []
-        isolation: Any = "read_committed" if committed else "read_uncommitted"
-        with Consumer[Any, Any](self.bootstrap, isolation_level=isolation, **self._settings) as consumer:
-            consumer.assign({(topic, partition): "earliest" for partition in partitions}, stop_at_end=True)
+        with self._own.consumer(committed, key_deserializer=of_key, value_deserializer=of_value) as consumer:
+            consumer.assign(dict.fromkeys(places, "earliest"), stop_at_end=True)
             found = sorted(consumer, key=lambda record: (record.partition, record.offset))
         for record in found:
-            record.key = _decoded(key, record.key)
-            record.value = _decoded(value, record.value)
+            record.key = _decoded(plain_key, record.key)
+            record.value = _decoded(plain_value, record.value)
         return found
 
-    def values(self, topic: str, *, value: Callable[[bytes], Any] | None = None, committed: bool = False) -> list[Any]:
+    def values(self, topic: str, *, value: Decoder | None = None, committed: bool = False) -> list[Any]:
         """The values of `records`."""
         return [record.value for record in self.records(topic, value=value, committed=committed)]
 
@@ -123,100 +134,141 @@ class Kafka:
         self,
         topic: str,
         count: int = 1,
-        timeout: float = TIMEOUT,
+        timeout: float | timedelta = TIMEOUT,
         *,
-        key: Callable[[bytes], Any] | None = None,
-        value: Callable[[bytes], Any] | None = None,
+        key: Decoder | None = None,
+        value: Decoder | None = None,
         committed: bool = False,
     ) -> list[ConsumerRecord[Any, Any]]:
         """The topic's records, as soon as there are `count`. AssertionError after `timeout` seconds."""
-        deadline = time.monotonic() + timeout
+        count, seconds = nouns.offset(count, "count"), rules.seconds(timeout, "timeout")
+        deadline = time.monotonic() + seconds
         while len(found := self.records(topic, key=key, value=value, committed=committed)) < count:
             if time.monotonic() > deadline:
-                raise AssertionError(f"{topic} has {len(found)} of {count} records after {timeout:g} s: {found}")
-            time.sleep(_POLL_SECONDS)
+                raise AssertionError(f"{topic} has {len(found)} of {count} records after {seconds:g} s: {found}")
+            time.sleep(POLL_SECONDS)
         return found
 
-    def wait_for_group(self, group: str, lag: int = 0, timeout: float = TIMEOUT) -> None:
+    def wait_for_group(self, group: str, lag: int = 0, timeout: float | timedelta = TIMEOUT) -> None:
         """Return when the group has committed offsets, and at most `lag` records follow them. AssertionError after
         `timeout` seconds.
         """
-        deadline = time.monotonic() + timeout
-        while (behind := self.lag(group)) is None or behind > lag:
+        lag, seconds = nouns.offset(lag, "lag"), rules.seconds(timeout, "timeout")
+        deadline = time.monotonic() + seconds
+        while (behind := self._lag(group, most=lag + 1)) is None or behind > lag:
             if time.monotonic() > deadline:
-                state = "committed nothing" if behind is None else f"{behind} records left to read"
-                raise AssertionError(f"the group {group} has {state} after {timeout:g} s")
-            time.sleep(_POLL_SECONDS)
+                state = "committed nothing" if behind is None else f"{self.lag(group)} records left to read"
+                raise AssertionError(f"the group {group} has {state} after {seconds:g} s")
+            time.sleep(POLL_SECONDS)
 
     def lag(self, group: str) -> int | None:
-        """How many records follow the group's committed offsets, or None if it has committed none."""
-        committed = self._admin.call(lambda admin: admin.group_offsets(group))
-        if not committed:
+        """How many records follow the group's committed offsets, or None if it has committed none.
+
+        Transaction markers and the records of aborted transactions do not count.
+        """
+        return self._lag(group, most=None)
+
+    def _lag(self, group: str, most: int | None) -> int | None:
+        starts = unread_starts(self._own.admin, group)
+        if starts is None:
             return None
-        topics = {topic for topic, _ in committed}
-        places = [(topic, partition) for topic in topics for partition in self._partitions(topic)]
-        starts = self._offsets(places, "earliest")
-        ends = self._offsets(places, "latest")
-        read = {place: committed[place].offset if place in committed else starts[place] for place in ends}
-        return sum(max(end - max(read[place], starts[place]), 0) for place, end in ends.items())
-
-    def _partitions(self, topic: str) -> list[int]:
-        described = self._admin.call(lambda admin: admin.describe_topics([topic]))[topic]
-        return sorted(described.partitions) if isinstance(described, TopicDescription) else []
-
-    def _offsets(self, places: Sequence[tuple[str, int]], spec: Any) -> dict[tuple[str, int], int]:
-        points: dict[tuple[str, int], Any] = dict.fromkeys(places, spec)
-        listed = self._admin.call(lambda admin: admin.list_offsets(points))
-        return {place: found.offset for place, found in _without_errors(listed).items()}
+        return count_records(starts, self._own.consumer, most) if starts else 0
 
     # Test controls
 
-    def reset(self) -> None:
-        """Delete all topics with their records, and all groups and transactions.
+    @cached_property
+    def _first_state(self) -> isolation.ClusterState:
+        self._own.catch_up()
+        return isolation.describe(self._own.admin)
 
-        Also restarts stopped nodes and clears all injected failures.
+    def reset(self) -> None:
+        """Make the cluster as it was when it started, without any topics, groups and transactions.
+
+        This restarts stopped nodes, clears injected failures and sets the clock back. It also undoes changes to
+        settings, features, quotas, ACLs, users and tokens. Raises NotRestored if something cannot be undone.
         """
         self._stop_registry()
         if self.cluster is not None:
+            for node in self.cluster.nodes:
+                if node.is_paused:
+                    node.resume()
+            for broker in self._own.running():  # a broker that stays fenced would never get ready
+                with suppress(ClusterError):  # it is still starting, so it has no faults
+                    self._own.control_each([broker], "heal")
             self.cluster.revive()
         self.heal()
-        names = [topic.name for topic in self._admin.call(lambda admin: admin.list_topics())]
-        if names:
-            _raise_any(self._admin.call(lambda admin: admin.delete_topics(names)))
+        try:
+            self._restore()
+        except ClientError as error:
+            raise NotRestored(f"the cluster cannot be reset: {error}") from error
+        self._ahead = 0.0
+        self._own.control_each(self._own.running(), "clock", ahead=0)
+
+    def _restore(self) -> None:
+        own, first = self._own, self._first_state
+        admin = own.admin
+        own.catch_up()
+        state = isolation.describe(admin)
+        if state.brokers >= first.brokers:
+            wait_until(lambda: own.unfenced() >= first.brokers, "no broker is fenced")
+        isolation.undo(admin, state, first)
+        if self.access is not None:  # a description does not show that a password has changed
+            for mechanism, iterations in first.users[self.access.username].items():
+                admin.set_password(
+                    self.access.username, self.access.password, mechanism=mechanism, iterations=iterations
+                )
+        if names := [topic.name for topic in admin.list_topics()]:
+            successes(admin.delete_topics(names))
+        own.catch_up()
+        if state != first and (parts := isolation.describe(admin).differences(first)):
+            raise NotRestored(f"the cluster cannot be reset: its {' and '.join(parts)} have changed")
 
     def compact(self, topic: str) -> None:
         """Compact a topic now, down to the last record of each key."""
-        self._control("compact", topic=topic)
+        settings = successes(self._own.admin.describe_configs(TOPIC, [topic]))[topic]
+        if not any(each.name == "cleanup.policy" and "compact" in each.value for each in settings):
+            raise ClusterError(f'{topic} is not a compacted topic: create it with cleanup_policy="compact"')
+        self._set_clocks()
+        self._own.control("compact", topic=topic)
 
     def apply_retention(self) -> None:
         """Delete old records now, as the topics' retention says."""
-        self._control("retain")
+        self._set_clocks()
+        self._own.control("retain")
 
-    def move_clock(self, seconds: float) -> None:
-        """Move the brokers' wall clock forward."""
-        self._control("clock", seconds=seconds)
+    def move_clock(self, seconds: float | timedelta) -> None:
+        """Move the brokers' wall clock forward, until `reset()`."""
+        self._ahead += rules.seconds(seconds, "seconds")
+        self._own.control("clock", ahead=self._ahead)
+
+    def _set_clocks(self) -> None:
+        """A broker that was away when the clock moved, or that has restarted since, has the real time."""
+        if self._ahead:
+            self._own.control("clock", ahead=self._ahead)
 
     # Fault injection
 
     def fail(
         self,
-        api: str | None = None,
+        api: str | int | None = None,
+        error: str | int | None = None,
         *,
-        error: str | None = None,
         times: int | None = 1,
         topic: str | None = None,
         client_id: str | None = None,
-        delay: float = 0.0,
+        delay: float | timedelta = 0.0,
         close: bool = False,
         silent: bool = False,
         broker: int | None = None,
     ) -> None:
         """Make the next client requests fail: `kafka.fail("Produce", error="NOT_LEADER_OR_FOLLOWER", times=2)`.
 
+        The calls of this object neither fail nor count. Brokers that do not run are left out.
+
         Args:
-            api: the name of the API in Kafka's protocol. None: all but ApiVersions.
-            error: the error in the answer. Without any of `error`, `close` and `silent`, requests are only delayed.
-            times: how many requests each broker fails. None: all, until `heal()`.
+            api: the name or the key of the API in Kafka's protocol. None or "all": all but ApiVersions.
+            error: the name or the code of the error in the answer.
+            times: how many requests each broker fails. 0 or None: all, until `heal()`.
             topic: only requests that name this topic.
             client_id: only requests of this client.
             delay: seconds before anything happens.
@@ -224,28 +276,36 @@ class Kafka:
             silent: never answer.
             broker: only requests to this broker. With `delay` alone and `times=None`, this makes one node slow.
         """
-        given: dict[str, Any] = {"times": times, "topic": topic, "client_id": client_id, "delay": delay}
-        given |= {"closes": close, "is_silent": silent}
-        given |= {name: text for name, text in (("api", api), ("error", error)) if text is not None}
-        self._control("fail", broker, **given)
+        given: dict[str, Any] = {"times": times, "topic": topic, "client_id": client_id}
+        given |= {"delay": rules.seconds(delay, "delay"), "closes": close, "is_silent": silent}
+        if api is not None:
+            given["api"] = _name_of(api, APIS, "api")
+        if error is not None:
+            given["error"] = _name_of(error, {code.value: code.name for code in ErrorCode}, "error")
+        self._own.control("fail", broker, **given)
 
-    def pretend(self, release: str) -> None:
+    def pretend(self, release: str | float) -> None:
         """Serve clients as an older release of Apache Kafka does, from "2.1" on, until `heal()`."""
         if self.cluster is not None:
             raise ClusterError("this needs a single-broker cluster: other brokers could not talk to it")
-        self._control("pretend", release=release)
+        self._own.control("pretend", release=release_name(release))
+        self._is_pretending = True
+        self._own.close()  # a connection keeps the versions that it began with
 
     def heal(self) -> None:
-        """Clear all injected failures."""
-        self._control("heal")
+        """Clear all injected failures, in the brokers that run."""
+        self._own.control_each(self._own.running(), "heal")
+        if self._is_pretending:
+            self._is_pretending = False
+            self._own.close()
 
-    def fill_disks(self) -> None:
-        """Make the brokers refuse records as if their disks were full, until `heal()`."""
-        self._control("fill")
+    def fill_disks(self, broker: int | None = None) -> None:
+        """Make all brokers, or this one, refuse records as if their disks were full, until `heal()`."""
+        self._own.control("fill", broker)
 
     def fence(self, broker: int = 1) -> None:
         """Make the controller treat a running broker as lost, until `heal()`. Other brokers lead its partitions."""
-        self._control("fence", broker)
+        self._own.control("fence", broker)
 
     def move_leader(self, topic: str, partition: int = 0, to: int | None = None) -> int:
         """Move a partition's leadership to another broker, and return its id. `to` chooses one of the replicas."""
@@ -257,44 +317,43 @@ class Kafka:
 
     def _move(self, ask: Callable[[AsyncAdmin], Awaitable[int]]) -> int:
         try:
-            return self._admin.call(ask)
+            self._let_brokers_agree()
+            chosen = self._own.admin.call(ask)
         except OrderRefused as error:
             raise ClusterError(str(error)) from None
+        self._let_brokers_agree()
+        return chosen
 
-    def _control(self, action: str, broker: int | None = None, **given: Any) -> None:
-        """Send a control action to one broker, or to all."""
-        if broker is not None and not 0 < broker <= len(self._controls):
-            raise ClusterError(f"there is no broker {broker}, only 1 to {len(self._controls)}")
-        brokers = self._controls if broker is None else [self._controls[broker - 1]]
-        try:
-            order(brokers, action, password=None if self.access is None else self.access.password, **given)
-        except OrderRefused as error:
-            raise ClusterError(str(error)) from None
+
+def _name_of(given: object, names: Mapping[Any, str], what: str) -> str:
+    """The name of an API or an error, also from its number."""
+    if isinstance(given, int) and given in names:
+        return names[given]
+    if not isinstance(given, str):
+        raise rules.wrong(given, what, "a name or a number from Kafka's protocol")
+    return given
+
+
+def _decoders(decoder: Decoder | None, name: str) -> tuple[Any, Any]:
+    """The decoder for the consumer, and the one to call here. A function's errors then reach the test unwrapped."""
+    if decoder is None or isinstance(decoder, RecordDeserializer):
+        return decoder, None
+    return None, rules.plain_function(decoder, name)
 
 
 def _decoded(decode: Callable[[bytes], Any] | None, data: Any) -> Any:
     return data if decode is None or data is None else decode(data)
 
 
-def _without_errors(results: Mapping[Any, Any]) -> dict[Any, Any]:
-    _raise_any(results)
-    return dict(results)
-
-
-def _raise_any(results: Mapping[Any, Any]) -> None:
-    for result in results.values():
-        if isinstance(result, ClientError):
-            raise result
-
-
 @contextmanager
 def running_kafka(
     *,
-    topics: Mapping[str, int],
+    topics: Sequence[NewTopic],
     brokers: int,
     secure: bool,
     overrides: Mapping[str, str],
     directory: Path | str | None,
+    kafka_version: str | float | None,
 ) -> Iterator[Kafka]:
     """See `barnabas.testing.kafka`."""
     with ExitStack() as stack:
@@ -320,6 +379,8 @@ def running_kafka(
                 processes.bootstrap, [node.http for node in processes.brokers], access=access, cluster=processes
             )
         stack.callback(kafka.close)
-        for name, partitions in topics.items():
-            kafka.create_topic(name, partitions)
+        _ = kafka._first_state
+        kafka.create_topics(topics)
+        if kafka_version is not None:
+            kafka.pretend(kafka_version)
         yield kafka

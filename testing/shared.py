@@ -1,7 +1,7 @@
 """Clusters that the tests of a session share. Each test gets one as if it were new.
 
-A cluster is started for the first test that asks for its shape: brokers, encryption, settings. After each test, all
-topics, groups and transactions are deleted, stopped nodes are restarted, and injected failures are cleared.
+A cluster is started for the first test that asks for its shape: brokers, encryption, settings. It is reset after each
+test. If a test did something that cannot be undone, its cluster is stopped, and the next test gets a new one.
 """
 
 from __future__ import annotations
@@ -9,9 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from types import TracebackType
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from barnabas.testing import kafka
+from barnabas.testing.arguments import Topics, settings_text
+from barnabas.testing.errors import NotRestored
 
 if TYPE_CHECKING:
     from barnabas.testing.running import Kafka
@@ -29,7 +31,7 @@ class SharedClusters:
     """See the module's text. As a context manager it stops them all at the end."""
 
     def __init__(self) -> None:
-        self._running: Final[dict[Shape, Kafka]] = {}
+        self._running: Final[dict[Shape, tuple[Kafka, ExitStack]]] = {}
         self._stack: Final = ExitStack()
 
     def __enter__(self) -> SharedClusters:
@@ -41,28 +43,31 @@ class SharedClusters:
     @contextmanager
     def fresh(
         self,
-        *,
-        topics: Mapping[str, int] | None = None,
+        topics: Topics | None = None,
         brokers: int = 1,
         secure: bool = False,
-        settings: Mapping[str, str] | None = None,
-        kafka_version: str | None = None,
+        settings: Mapping[str, Any] | None = None,
+        kafka_version: str | float | None = None,
+        *,
+        overrides: Mapping[str, Any] | None = None,
     ) -> Iterator[Kafka]:
         """A cluster of this shape, with these topics and nothing else."""
-        shape = Shape(brokers, secure, frozenset((settings or {}).items()))
-        running = self._running.get(shape)
-        if running is None:
-            started = kafka(brokers=brokers, secure=secure, overrides=dict(settings or {}))
-            running = self._running[shape] = self._stack.enter_context(started)
+        shape = Shape(brokers, secure, frozenset(settings_text(overrides, settings).items()))
+        if shape not in self._running:
+            stop = self._stack.enter_context(ExitStack())
+            started = kafka(brokers=brokers, secure=secure, settings=dict(shape.settings))
+            self._running[shape] = stop.enter_context(started), stop
+        running, stop = self._running[shape]
         try:
-            for name, partitions in (topics or {}).items():
-                running.create_topic(name, partitions)
+            running.create_topics(topics)
             if kafka_version is not None:
                 running.pretend(kafka_version)
             yield running
         finally:
             try:
                 running.reset()
-            except BaseException:
-                del self._running[shape]  # the next test gets a new one
-                raise
+            except BaseException as error:
+                del self._running[shape]
+                stop.close()
+                if not isinstance(error, NotRestored):
+                    raise

@@ -1,0 +1,61 @@
+"""Counts the records that a group has yet to read.
+
+A difference of offsets would be too large. Transaction markers, aborted records and the gaps that compaction leaves all
+have offsets, and a consumer never commits past them if no record follows. So the records are read and counted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from itertools import islice
+from typing import TYPE_CHECKING, Any
+
+from barnabas.client.admin_types import GroupDescription
+from barnabas.client.errors import BrokerError
+from barnabas.protocol.errors import ErrorCode
+from barnabas.testing.isolation import successes
+
+if TYPE_CHECKING:
+    from barnabas.client.blocking import Admin, Consumer
+    from barnabas.client.positions import Place
+
+
+def partitions_of(admin: Admin, topic: str) -> list[Place]:
+    """A topic's partitions. Empty if there is no such topic."""
+    described = admin.describe_topics([topic])[topic]
+    if not isinstance(described, BrokerError):
+        return [(topic, partition) for partition in sorted(described.partitions)]
+    if described.code != ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+        raise described
+    return []
+
+
+def unread_starts(admin: Admin, group: str) -> dict[Place, int] | None:
+    """The group's next offset in each partition that goes on after it. None if the group has committed nothing."""
+    committed = admin.group_offsets(group)
+    if not committed:
+        return None
+    topics = {topic for topic, _ in committed}
+    if isinstance(described := admin.describe_groups([group])[group], GroupDescription):
+        topics |= {topic for member in described.members for topic, _ in member.assigned}
+    places = [place for topic in sorted(topics) for place in partitions_of(admin, topic)]
+    starts = successes(admin.list_offsets(dict.fromkeys(places, "earliest")))
+    ends = successes(admin.list_offsets(dict.fromkeys(places, "latest")))
+    read = {place: max(starts[place].offset, committed[place].offset if place in committed else 0) for place in places}
+    return {place: offset for place, offset in read.items() if offset < ends[place].offset}
+
+
+def count_records(starts: Mapping[Place, int], consumer: Callable[[bool], Consumer[Any, Any]], most: int | None) -> int:
+    """Count the records from these offsets on, up to `most`. Those of open transactions count, because they may still
+    be committed. `consumer(True)` makes a consumer that reads only committed records.
+    """
+    with consumer(True) as reader:
+        stable = reader.offsets(dict.fromkeys(starts, "latest"))
+        reader.assign(starts, stop_at_end=True)
+        decided = (record for record in reader if record.offset < stable[record.topic, record.partition])
+        count = sum(1 for _ in islice(decided, most))
+    if count == most:
+        return count
+    with consumer(False) as reader:
+        reader.assign({place: max(start, stable[place]) for place, start in starts.items()}, stop_at_end=True)
+        return count + sum(1 for _ in islice(reader, None if most is None else most - count))
