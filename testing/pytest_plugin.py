@@ -13,9 +13,9 @@ nothing else from Barnabas until a fixture is used.
 from __future__ import annotations
 
 import sys
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Generator, Iterable, Iterator, Sequence
 from importlib.machinery import PathFinder
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -43,6 +43,7 @@ class _CompiledBefore:
 
 sys.meta_path.insert(0, _CompiledBefore)
 
+_ARGUMENTS = ("topics", "brokers", "secure", "settings", "kafka_version")
 _MARKER = (
     "barnabas(topics=None, brokers=1, secure=False, settings=None, kafka_version=None): the cluster that the fixture"
     " `barnabas` gives to this test"
@@ -75,9 +76,18 @@ def _barnabas_clusters() -> Iterator[SharedClusters]:
 @pytest.fixture
 def barnabas(request: pytest.FixtureRequest, _barnabas_clusters: SharedClusters) -> Iterator[Kafka]:
     """A cluster with nothing left over from other tests. The `barnabas` marker supplies its arguments."""
-    marker = request.node.get_closest_marker("barnabas")
-    with _barnabas_clusters.fresh(**({} if marker is None else marker.kwargs)) as running:
+    with _barnabas_clusters.fresh(**_arguments(request.node.iter_markers("barnabas"))) as running:
         yield running
+
+
+def _arguments(markers: Iterable[pytest.Mark]) -> dict[str, Any]:
+    """The arguments of all markers, which come closest first. The closest one wins for each argument."""
+    arguments: dict[str, Any] = {}
+    for marker in markers:
+        if len(marker.args) > len(_ARGUMENTS) or marker.kwargs.keys() - {*_ARGUMENTS[len(marker.args) :], "overrides"}:
+            pytest.fail(f"the marker takes {', '.join(_ARGUMENTS)}, not {marker.args or marker.kwargs}", pytrace=False)
+        arguments = {**dict(zip(_ARGUMENTS, marker.args, strict=False)), **marker.kwargs, **arguments}
+    return arguments
 
 
 @pytest.fixture(scope="session")

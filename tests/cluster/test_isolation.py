@@ -54,7 +54,7 @@ def change_everything(running):
         successes(admin.alter_quotas({QuotaEntity(client_id=""): {"producer_byte_rate": 1000}}))
         successes(admin.create_acls(Acl("topic", "orders", "User:billing", "read")))
         admin.create_delegation_token()
-        admin.update_features({"group.version": 0}, downgrade=True)
+        admin.update_features({"transaction.version": 1}, downgrade=True)
         admin.set_password("billing", "only for tests")
         admin.set_password("admin", "another one", mechanism="SCRAM-SHA-256")
     running.move_clock(8 * 86400)

@@ -58,9 +58,9 @@ def test_a_container_with_passwords():
     with container:
         with Admin(container.get_bootstrap_server(), sasl_password="only for tests", **alice) as admin:
             assert admin.list_topics() == []
-        with Admin(container.get_bootstrap_server(), sasl_password="wrong", **alice) as admin:
-            with pytest.raises(AuthenticationFailed):
-                admin.list_topics()
+        stranger = Admin(container.get_bootstrap_server(), sasl_password="wrong", **alice)
+        with stranger, pytest.raises(AuthenticationFailed):
+            stranger.list_topics()
 
 
 def test_settings_find_the_files_of_a_volume():
