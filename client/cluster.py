@@ -129,6 +129,8 @@ class Cluster(TrioClient):
 
     def backoff(self, what: str) -> Backoff:
         """Waits between the attempts of one operation."""
+        if self._nursery is None:
+            check_trio()
         return Backoff(self.rng.random, self.request_timeout, what)
 
     # -- connections and requests --------------------------------------------------------------------------------

@@ -237,8 +237,10 @@ class Consumer(TrioClient, Generic[K, V]):
         With `stop_at_end` the iteration ends where the partitions end now. Raises ClientError if one does not exist.
         """
         self._check_by_hand("assign")
-        if not isinstance(starts, Mapping):
-            starts = await self._default_starts(starts)
+        chosen: Any = starts if isinstance(starts, Mapping) else await self._default_starts(starts)
+        await self._assign(chosen, stop_at_end)
+
+    async def _assign(self, starts: Mapping[Place, Start], stop_at_end: bool) -> None:
         wrong = [
             start for start in starts.values() if not isinstance(start, int) and start not in ("earliest", "latest")
         ]

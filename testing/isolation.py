@@ -52,14 +52,14 @@ class ClusterState:
         return [part.name for part in fields(self) if getattr(self, part.name) != getattr(other, part.name)]
 
 
-def describe(admin: Admin) -> ClusterState:
-    """The cluster's state now. All brokers must run."""
+def describe(admin: Admin, *, with_loggers: bool) -> ClusterState:
+    """The cluster's state now. All brokers must run. The loggers of a broker in this process belong to the program."""
     brokers = frozenset(broker.node.id for broker in admin.describe_cluster().brokers)
     return ClusterState(
         brokers,
         frozenset(voter.id for voter in admin.describe_quorum().voters),
         {name: feature.level for name, feature in admin.describe_features().items()},
-        _settings(admin, brokers),
+        _settings(admin, brokers, with_loggers),
         admin.describe_quotas(),
         frozenset(_unless_switched_off(admin.describe_acls)),
         successes(admin.describe_users()),
@@ -67,16 +67,19 @@ def describe(admin: Admin) -> ClusterState:
     )
 
 
-def _settings(admin: Admin, brokers: frozenset[int]) -> dict[tuple[int, str], Mapping[str, str | None]]:
+def _settings(admin: Admin, brokers: frozenset[int], with_loggers: bool) -> dict[tuple[int, str], Mapping[str, str | None]]:
     ids = [str(broker) for broker in brokers]
-    names: dict[int, list[str]] = {BROKER: ["", *ids], BROKER_LOGGER: ids}
+    names: dict[int, list[str]] = {BROKER: ["", *ids]} | ({BROKER_LOGGER: ids} if with_loggers else {})
     for kind, name in admin.list_config_resources([GROUP, CLIENT_METRICS]):
         names.setdefault(kind, []).append(name)
     found: dict[tuple[int, str], Mapping[str, str | None]] = {}
     for kind, of_kind in names.items():
         for name, values in successes(admin.describe_configs(kind, of_kind)).items():
             source = "broker default" if (kind, name) == (BROKER, "") else _OWN_SOURCE[kind]
-            if own := {each.name: each.value for each in values if each.source == source}:
+            own = {each.name: each.value for each in values if each.source == source}
+            if kind == BROKER_LOGGER:  # a broker gains loggers as it imports modules
+                own = {logger: level for logger, level in own.items() if logger == "root" or level != own["root"]}
+            if own:
                 found[kind, name] = own
     return found
 
@@ -91,12 +94,9 @@ def _unless_switched_off(ask: Callable[[], list[T]]) -> list[T]:
 
 
 def undo(admin: Admin, now: ClusterState, first: ClusterState) -> None:
-    """Change the cluster back to its first state, as far as the admin client can. Raises ClientError."""
+    """Change the cluster back to its first state, except for features and voters. Raises ClientError."""
     if quotas := _changes(now.quotas, first.quotas):  # before all else, because they may slow these calls down
         successes(admin.alter_quotas(quotas))
-    for name, level in first.features.items():
-        if (found := now.features.get(name, 0)) != level:
-            admin.update_features({name: level}, downgrade=level < found)
     for (kind, name), settings in _changes(now.settings, first.settings).items():
         successes(admin.alter_configs(kind, {name: settings}))
     for acl in now.acls - first.acls:

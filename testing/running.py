@@ -178,14 +178,17 @@ class Kafka:
 
     @cached_property
     def _first_state(self) -> isolation.ClusterState:
+        return self._state()
+
+    def _state(self) -> isolation.ClusterState:
         self._own.catch_up()
-        return isolation.describe(self._own.admin)
+        return isolation.describe(self._own.admin, with_loggers=self.cluster is not None)
 
     def reset(self) -> None:
         """Make the cluster as it was when it started, without any topics, groups and transactions.
 
         This restarts stopped nodes, clears injected failures and sets the clock back. It also undoes changes to
-        settings, features, quotas, ACLs, users and tokens. Raises NotRestored if something cannot be undone.
+        settings, quotas, ACLs, users and tokens. Raises NotRestored if something cannot be undone.
         """
         self._stop_registry()
         if self.cluster is not None:
@@ -207,8 +210,7 @@ class Kafka:
     def _restore(self) -> None:
         own, first = self._own, self._first_state
         admin = own.admin
-        own.catch_up()
-        state = isolation.describe(admin)
+        state = self._state()
         if state.brokers >= first.brokers:
             wait_until(lambda: own.unfenced() >= first.brokers, "no broker is fenced")
         isolation.undo(admin, state, first)
@@ -220,8 +222,10 @@ class Kafka:
         if names := [topic.name for topic in admin.list_topics()]:
             successes(admin.delete_topics(names))
         own.catch_up()
-        if state != first and (parts := isolation.describe(admin).differences(first)):
-            raise NotRestored(f"the cluster cannot be reset: its {' and '.join(parts)} have changed")
+        if state != first and (state := self._state()) != first:
+            isolation.undo(admin, state, first)  # a logger's own level shows only once the root's is back
+            if parts := self._state().differences(first):
+                raise NotRestored(f"the cluster cannot be reset: its {' and '.join(parts)} have changed")
 
     def compact(self, topic: str) -> None:
         """Compact a topic now, down to the last record of each key."""

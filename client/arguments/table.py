@@ -97,6 +97,10 @@ _BY_TYPE: Final[Mapping[str, Rule]] = {
     ),
     # The schema registry
     "Schema": nouns.schema,
+    "Schema | str": nouns.schema_or_text,
+    "SchemaRegistry | str": nouns.registry,
+    "type[T]": function,
+    "Strategy": anything,
     "Version": _text_or_whole,
     "Version | Literal['all']": _text_or_whole,
 }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 import signal
 import subprocess
 import sys
@@ -309,3 +310,24 @@ def test_a_client_can_be_opened_again(bootstrap):
             assert producer.send("again", b"", partition=0).offset == offset
             with pytest.raises(ConfigurationError, match="open already"):
                 producer.open()
+
+
+def test_pausing_halfway_through_batches_keeps_each_record_once_and_in_order(bootstrap):
+    new_topic(bootstrap, "pausing")
+    places = [("pausing", 0), ("pausing", 1)]
+    with Producer(bootstrap, linger=60, batch_size=200) as producer:
+        for number in range(120):
+            producer.send_soon("pausing", b"", partition=number % 2)
+    for seed in range(5):
+        rng, read = random.Random(seed), {place: [] for place in places}
+        with Consumer(bootstrap) as consumer:
+            consumer.assign(dict.fromkeys(places, 0))
+            while unread := [place for place in places if len(read[place]) < 60]:
+                wanted = rng.choice(unread)
+                consumer.pause(places)
+                consumer.resume(wanted)
+                for record in rng.choice([lambda: [next(consumer)], lambda: consumer.read(3, 60)])():
+                    assert record.partition == wanted[1]
+                    read[wanted].append(record.offset)
+                assert consumer.consumed() == {place: len(offsets) for place, offsets in read.items()}
+        assert list(read.values()) == [list(range(60))] * 2

@@ -128,9 +128,8 @@ def test_the_fixture_works_while_a_broker_is_away(barnabas, away):
             producer.send("orders", b"x", partition=partition)
     commit(barnabas, 1)
     with Admin(barnabas.bootstrap) as admin:
-        levels = admin.describe_configs("broker_logger", 2)["2"]
-        assert "ERROR" not in {level.value for level in levels if level.name == "root"}
-        assert admin.alter_configs("broker_logger", {2: {"root": "ERROR"}}) == {"2": None}
+        levels = {"root": "ERROR", "barnabas.broker.broker": "ERROR", "barnabas.broker.disk_space": "WARN"}
+        assert admin.alter_configs("broker_logger", {2: levels}) == {"2": None}
     barnabas.fail("Produce", close=True, times=0)
     getattr(barnabas.cluster.node(1), away)()
     barnabas.fail("Fetch", error="TOPIC_AUTHORIZATION_FAILED", times=0)
@@ -144,5 +143,5 @@ def test_the_fixture_works_while_a_broker_is_away(barnabas, away):
     barnabas.fence(2)
     barnabas.reset()
     with Admin(barnabas.bootstrap) as admin:
-        assert admin.describe_configs("broker_logger", 2)["2"] == levels
+        assert {level.value for level in admin.describe_configs("broker_logger", 2)["2"]} == {"INFO"}
         assert not any(broker.fenced for broker in admin.describe_cluster().brokers)

@@ -54,7 +54,6 @@ def change_everything(running):
         successes(admin.alter_quotas({QuotaEntity(client_id=""): {"producer_byte_rate": 1000}}))
         successes(admin.create_acls(Acl("topic", "orders", "User:billing", "read")))
         admin.create_delegation_token()
-        admin.update_features({"transaction.version": 1}, downgrade=True)
         admin.set_password("billing", "only for tests")
         admin.set_password("admin", "another one", mechanism="SCRAM-SHA-256")
     running.move_clock(8 * 86400)
@@ -73,7 +72,7 @@ def test_the_next_test_finds_the_same_cluster_as_it_was(clusters):
         change_everything(running)
         changed = everything(running)
         unchanged = {name for name in before if before[name] == changed[name]}
-        assert unchanged == {"describe_cluster", "list_partition_reassignments", "voters"}
+        assert unchanged == {"describe_cluster", "describe_features", "list_partition_reassignments", "voters"}
         running.fill_disks()
         running.fail(close=True, times=0)
         running.fence()
