@@ -67,7 +67,9 @@ def describe(admin: Admin, *, with_loggers: bool) -> ClusterState:
     )
 
 
-def _settings(admin: Admin, brokers: frozenset[int], with_loggers: bool) -> dict[tuple[int, str], Mapping[str, str | None]]:
+def _settings(
+    admin: Admin, brokers: frozenset[int], with_loggers: bool
+) -> dict[tuple[int, str], Mapping[str, str | None]]:
     ids = [str(broker) for broker in brokers]
     names: dict[int, list[str]] = {BROKER: ["", *ids]} | ({BROKER_LOGGER: ids} if with_loggers else {})
     for kind, name in admin.list_config_resources([GROUP, CLIENT_METRICS]):

@@ -8,6 +8,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic
 
+from barnabas.client.arguments.checked import checked_settings
 from barnabas.client.deserializer import RecordDeserializer
 from barnabas.client.errors import SchemaRegistryError
 from barnabas.client.positions import ConsumerRecord
@@ -33,6 +34,7 @@ _NOT_FOUND: Final = 404
 class SchemaDeserializer(RecordDeserializer[T], Generic[T]):
     """Reads Avro, JSON and Protobuf, by the id of the schema in each record."""
 
+    @checked_settings
     def __init__(
         self,
         registry: SchemaRegistry | str,

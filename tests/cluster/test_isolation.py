@@ -26,7 +26,7 @@ def everything(running):
     """The answer to every describe and list call of the admin client, including those that it may get later."""
     with Admin(running.bootstrap, **running.access.barnabas) as admin:
         found = {}
-        for name in dir(Admin):
+        for name in sorted(dir(Admin), key=NAMED.__contains__):  # asking for a group creates an internal topic
             if name.startswith(("describe_", "list_")) and name not in APART:
                 needed = list(signature(getattr(admin, name)).parameters.values())
                 arguments = [NAMED[name]] if needed and needed[0].default is Parameter.empty else []
