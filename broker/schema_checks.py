@@ -37,6 +37,7 @@ Then = Callable[[WireError | None], None]
 URL: Final = "confluent.schema.registry.url"
 _USER: Final = "confluent.basic.auth.user.info"
 _AUTHORITIES: Final = "confluent.ssl.truststore.location"
+_PASSWORD: Final = "confluent.ssl.truststore.password"
 _MOST_KNOWN: Final = 10_000
 _MOST_QUESTIONS: Final = 10
 """The most registry requests that are under way at the same time."""
@@ -140,12 +141,14 @@ def schema_checks(
     from barnabas.client.schemas.rest import SchemaRegistry  # few brokers need it
 
     tls: RegistryTls = {"ssl_cafile": authorities} if authorities else {}
+    if password := settings.optional_str(_PASSWORD):
+        tls["ssl_ca_password"] = password
     try:
         registry = SchemaRegistry(
             url, basic_auth_user_info=user or None, request_timeout=timeout, network=network, rng=rng, **tls
         )
     except ConfigurationError as error:
-        names = {"basic_auth_user_info": _USER, "ssl_cafile": _AUTHORITIES}
+        names = {"basic_auth_user_info": _USER, "ssl_cafile": _AUTHORITIES, "ssl_ca_password": _PASSWORD}
         name = next((names[argument] for argument in names if argument in str(error)), URL)
         raise SettingsError([f"{settings.place(name)}: {name}: {error}"]) from None
     return SchemaChecks(registry, spawn, timeout)

@@ -1,6 +1,6 @@
 """Translates the security settings in Kafka client properties files to our client's settings.
 
-Stores are PEM files, PKCS12 stores or PEM text. The user and the password come from `sasl.jaas.config`, or else
+Stores are PEM files, stores of Java or PEM text. The user and the password come from `sasl.jaas.config`, or else
 from the section KafkaClient of a JAAS file. Unsupported settings are refused, because a command must not connect
 differently from how it was configured.
 """
@@ -9,29 +9,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Final
+from typing import Final, cast
 
 from barnabas.cli.failures import UsageError
 from barnabas.cli.librdkafka_properties import with_java_names
 from barnabas.client.jaas import parse_jaas
 from barnabas.client.jaas_file import jaas_section, module_of
 from barnabas.client.security import SecuritySettings
+from barnabas.client.tls.properties import NAMES, context_of_properties, tls_settings
 
 PREFIXES: Final = ("security.", "sasl.", "ssl.")
 
-_IGNORED: Final = frozenset(
-    {
-        "ssl.protocol",
-        "ssl.enabled.protocols",
-        "ssl.cipher.suites",
-        "ssl.provider",
-        "ssl.keymanager.algorithm",
-        "ssl.trustmanager.algorithm",
-        "ssl.secure.random.implementation",
-        "security.providers",
-    }
-)
-"""These settings tune Java's TLS implementation. OpenSSL's own defaults are safe."""
+_TUNING: Final = ("ssl_cipher_suites", "ssl_enabled_protocols")
+"""Templates have these whatever their protocol is."""
 _OF_RENEWALS: Final = (
     "sasl.kerberos.kinit.cmd",
     "sasl.kerberos.min.time.before.relogin",
@@ -47,15 +37,16 @@ def security_settings(path: Path, properties: Mapping[str, str]) -> SecuritySett
     settings: SecuritySettings = {}
     try:
         properties = with_java_names(properties)
+        settings.update(_tls(properties))
     except ValueError as error:
         raise UsageError(f"{path}: {error}") from None
     for name, value in properties.items():
-        if not name.startswith(PREFIXES) or name in _IGNORED or name.startswith(_OF_RENEWALS):
+        if not name.startswith(PREFIXES) or name in NAMES or name.startswith(_OF_RENEWALS):
             continue
         take = _TAKE.get(name)
         if take is None:
             raise UsageError(
-                f"{path}: {name} is not a setting that this client supports; it supports {', '.join(_TAKE)}"
+                f"{path}: {name} is not a setting that this client supports; it supports {', '.join((*_TAKE, *NAMES))}"
             )
         try:
             take(settings, value)
@@ -66,6 +57,14 @@ def security_settings(path: Path, properties: Mapping[str, str]) -> SecuritySett
         if "sasl.jaas.config" not in properties and "sasl_username" not in settings:
             _login_of_file(settings, mechanism)
     return settings
+
+
+def _tls(properties: Mapping[str, str]) -> SecuritySettings:
+    found = tls_settings(properties)
+    is_plain = properties.get("security.protocol", "").upper().endswith("PLAINTEXT")
+    return cast(
+        "SecuritySettings", {name: value for name, value in found.items() if not (is_plain and name in _TUNING)}
+    )
 
 
 def _login_of_file(settings: SecuritySettings, mechanism: str) -> None:
@@ -92,39 +91,13 @@ def _mechanism(settings: SecuritySettings, value: str) -> None:
     settings["sasl_mechanism"] = value
 
 
-def _truststore(settings: SecuritySettings, value: str) -> None:
-    settings["ssl_cafile"] = value
-
-
-def _keystore(settings: SecuritySettings, value: str) -> None:
-    settings["ssl_certfile"] = value
-
-
-def _truststore_password(settings: SecuritySettings, value: str) -> None:
-    settings["ssl_ca_password"] = value
-
-
 def _key(settings: SecuritySettings, value: str) -> None:
     settings["ssl_keyfile"] = value
 
 
-def _keystore_password(settings: SecuritySettings, value: str) -> None:
-    """In a PKCS12 store, the key has the same password as the store."""
-    settings.setdefault("ssl_key_password", value)
-
-
-def _key_password(settings: SecuritySettings, value: str) -> None:
-    settings["ssl_key_password"] = value
-
-
-def _type(settings: SecuritySettings, value: str) -> None:
-    """Ignored, because the format is detected from the file."""
-
-
-def _identification(settings: SecuritySettings, value: str) -> None:
-    if value.lower() not in ("", "https"):
-        raise ValueError(f"{value!r} is neither https nor empty, which trusts a certificate for any name")
-    settings["ssl_check_hostname"] = bool(value)
+def _providers(settings: SecuritySettings, value: str) -> None:
+    if value.strip():
+        raise ValueError("these are Java classes, and this client cannot load them")
 
 
 def _jaas(settings: SecuritySettings, value: str) -> None:
@@ -144,6 +117,8 @@ def _login(settings: SecuritySettings, module: str, found: Mapping[str, str]) ->
         for option, name in _TOKEN_OPTIONS.items():
             if option in found:
                 settings.setdefault(name, found[option])  # type: ignore[misc]  # the names are in the table
+        if any(option.startswith("ssl.") for option in found):
+            settings["sasl_oauthbearer_ssl_context"] = context_of_properties(found)
         return
     if "username" not in found or "password" not in found:
         raise ValueError("it has no username or no password")
@@ -189,18 +164,8 @@ def _taker(name: str) -> Callable[[SecuritySettings, str], None]:
 
 _TAKE: Final[Mapping[str, Callable[[SecuritySettings, str], None]]] = {
     "security.protocol": _protocol,
-    "ssl.truststore.location": _truststore,
-    "ssl.truststore.certificates": _truststore,
-    "ssl.truststore.password": _truststore_password,
-    "ssl.truststore.type": _type,
-    "ssl.keystore.location": _keystore,
-    "ssl.keystore.certificate.chain": _keystore,
-    "ssl.keystore.key": _key,
+    "security.providers": _providers,
     "ssl.key.location": _key,
-    "ssl.keystore.password": _keystore_password,
-    "ssl.keystore.type": _type,
-    "ssl.key.password": _key_password,
-    "ssl.endpoint.identification.algorithm": _identification,
     "sasl.mechanism": _mechanism,
     "sasl.jaas.config": _jaas,
     "sasl.kerberos.service.name": _kerberos_service,

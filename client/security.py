@@ -41,6 +41,7 @@ class SecuritySettings(TypedDict, total=False):
         new connection.
     sasl_oauthbearer_token_endpoint_url, sasl_oauthbearer_client_credentials_client_id,
         sasl_oauthbearer_client_credentials_client_secret, sasl_oauthbearer_scope: get tokens at an address instead.
+    sasl_oauthbearer_ssl_context: TLS for that address. By default, the authorities of the system are trusted.
     """
 
     security_protocol: SecurityProtocol
@@ -67,6 +68,7 @@ class SecuritySettings(TypedDict, total=False):
     sasl_oauthbearer_client_credentials_client_secret: str | None
     sasl_oauthbearer_scope: str | None
     sasl_oauthbearer_header_urlencode: bool
+    sasl_oauthbearer_ssl_context: ssl.SSLContext | None
 
 
 MECHANISMS: Final = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "GSSAPI")
@@ -165,6 +167,7 @@ def _token_source(settings: SecuritySettings) -> TokenSource:
             settings.get("sasl_oauthbearer_client_credentials_client_id"),
             settings.get("sasl_oauthbearer_client_credentials_client_secret"),
             settings.get("sasl_oauthbearer_scope"),
+            tls=settings.get("sasl_oauthbearer_ssl_context"),
             urlencode_header=settings.get("sasl_oauthbearer_header_urlencode", False),
         )
     except ValueError as error:

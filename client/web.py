@@ -85,7 +85,10 @@ def _fetch(
     host, end = parts.hostname or "", time.monotonic() + timeouts.total
     connection: HTTPConnection
     if parts.scheme == "https":
-        connection = HTTPSConnection(host, parts.port, timeout=timeouts.connect or _SECONDS, context=tls)
+        from barnabas.client.tls.contexts import client_context
+
+        context = tls or client_context({})
+        connection = HTTPSConnection(host, parts.port, timeout=timeouts.connect or _SECONDS, context=context)
     else:
         connection = HTTPConnection(host, parts.port, timeout=timeouts.connect or _SECONDS)
     try:

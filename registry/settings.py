@@ -33,6 +33,8 @@ _OF_ELECTIONS: Final = ("leader.eligibility", "master.eligibility", "host.name",
 """The other registries elect one node to write. Here every node writes, so these settings have no effect."""
 _SECURITY: Final = (f"{STORE}security.", f"{STORE}ssl.", f"{STORE}sasl.")
 _OF_NODES: Final = ("barnabas.log.", "http.listener", "ssl.")
+_CLIENT_AUTH: Final = {"true": "required", "false": "none"}
+"""Confluent's registry has these values for `ssl.client.auth`, and Kafka's values for `ssl.client.authentication`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -157,7 +159,13 @@ def security_of_store(given: Mapping[str, str]) -> dict[str, str]:
 
 def node_settings(given: Mapping[str, str]) -> dict[str, str]:
     """The settings that every kind of node has: for logging, HTTP pages, and the listener's TLS."""
-    return {"http.listener": "none"} | {name: value for name, value in given.items() if name.startswith(_OF_NODES)}
+    found = {"http.listener": "none"} | {name: value for name, value in given.items() if name.startswith(_OF_NODES)}
+    asked = found.pop("ssl.client.authentication", None) or found.get("ssl.client.auth", "none")
+    if asked != "none" or "ssl.client.auth" in found:
+        found["ssl.client.auth"] = _CLIENT_AUTH.get(asked.lower(), asked.lower())
+    if found.pop("ssl.keystore.reload", "true").lower() != "true":
+        raise ValueError("ssl.keystore.reload: the registry always takes a renewed keystore; remove this setting")
+    return found
 
 
 def _unknown(name: str) -> str:

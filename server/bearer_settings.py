@@ -79,23 +79,12 @@ class BearerSettings:
 
     def tls(self) -> ssl.SSLContext:
         """For addresses with https. As in Kafka, the `ssl.` settings for them are options of `sasl.jaas.config`."""
-        from barnabas.client.errors import ConfigurationError
-        from barnabas.client.security import security_of
+        from barnabas.client.tls.properties import context_of_properties
 
-        options = self.options()
-        authorities = options.get("ssl.truststore.location") or options.get("ssl.truststore.certificates")
         try:
-            found = security_of(
-                {
-                    "security_protocol": "SSL",
-                    "ssl_cafile": authorities,
-                    "ssl_ca_password": options.get("ssl.truststore.password"),
-                }
-            ).tls
-        except ConfigurationError as error:
+            return context_of_properties(self.options())
+        except ValueError as error:
             raise self.mistake("sasl.jaas.config", error) from None
-        assert found is not None
-        return found
 
 
 def token_check(settings: Settings, listener: str) -> tuple[Reader, TokenRules]:

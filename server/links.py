@@ -42,15 +42,17 @@ class ChangeableLink(LoginNetwork):
         """SettingsError if the settings for it cannot be used."""
         self._listener: Final = listener
         self._plain: Final = network
+        self._without_login = network
         super().__init__(network, None)
         self.prepare(settings)()
 
     def prepare(self, settings: Settings) -> Callable[[], None]:
         """Check new settings. Returns a function that applies them."""
-        changed = network_to(self._listener, settings, self._plain)
+        without_login = _with_tls(self._plain, settings, self._listener, self._without_login)
+        changed = _with_any_login(without_login, settings, self._listener)
 
         def take_over() -> None:
-            self._below = changed
+            self._below, self._without_login = changed, without_login
             self.credentials = changed.credentials if isinstance(changed, LoginNetwork) else None
 
         return take_over
@@ -58,12 +60,20 @@ class ChangeableLink(LoginNetwork):
 
 def network_to(listener: str, settings: Settings, network: Network) -> Network:
     """For connections to the listeners of this name. SettingsError if the settings for them cannot be used."""
-    protocol = security_protocol(settings, listener) or ""
-    if protocol.endswith("SSL"):
-        from barnabas.server.tls import encrypted  # most nodes need no cryptography
+    return _with_any_login(_with_tls(network, settings, listener), settings, listener)
 
-        network = encrypted(network, settings, listener)
-    return _with_login(network, settings, listener) if protocol.startswith("SASL") else network
+
+def _with_tls(network: Network, settings: Settings, listener: str, before: Network | None = None) -> Network:
+    if not (security_protocol(settings, listener) or "").endswith("SSL"):
+        return network
+    from barnabas.server.tls import encrypted  # most nodes need no cryptography
+
+    return encrypted(network, settings, listener, before)
+
+
+def _with_any_login(network: Network, settings: Settings, listener: str) -> Network:
+    has_login = (security_protocol(settings, listener) or "").startswith("SASL")
+    return _with_login(network, settings, listener) if has_login else network
 
 
 def _with_login(network: Network, settings: Settings, listener: str) -> Network:

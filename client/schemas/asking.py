@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final, TypedDict, TypeVar, Unpack, cast
 from urllib.parse import quote, unquote, urlencode, urlsplit
 
@@ -41,7 +41,10 @@ class RegistryTls(TypedDict, total=False):
     ssl_certfile: str | None
     ssl_keyfile: str | None
     ssl_key_password: str | None
+    ssl_keystore_password: str | None
     ssl_check_hostname: bool
+    ssl_enabled_protocols: str | Sequence[str] | None
+    ssl_cipher_suites: str | Sequence[str] | None
 
 
 class Asking:

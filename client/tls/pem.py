@@ -15,18 +15,12 @@ from typing import Final
 from barnabas.client.tls import der
 from barnabas.client.tls.certificates import Certificate, read_certificate
 from barnabas.client.tls.entries import BadStore
+from barnabas.client.tls.settings import PEM_BEGIN, PEM_END
 
-_BEGIN: Final = re.compile(r"-BEGIN\s*([A-Z][A-Z0-9#\s]{0,60})-")
-_END: Final = re.compile(r"-END\s*[A-Z][A-Z0-9#\s]{0,60}-")
 _HEADER: Final = re.compile(r"\b(Proc-Type|DEK-Info):\s*(\S+)")
 """These say how a key in OpenSSL's older format is encrypted."""
 _OTHER_HEADER: Final = re.compile(r"^[^:\n]*:.*\n", re.MULTILINE)
 _LINE: Final = 64
-
-
-def is_pem(text: str) -> bool:
-    """Whether this is the text itself, and not the name of a file."""
-    return "-----BEGIN " in text or bool(_BEGIN.search(text) and _END.search(text))
 
 
 def certificates_in(text: str) -> tuple[Certificate, ...]:
@@ -68,11 +62,11 @@ def pem_text(label: str, content: bytes, headers: str = "") -> str:
 def _blocks(text: str, kind: str) -> Iterator[tuple[str, str]]:
     """The label and the body of each block whose label ends in `kind`."""
     text = re.sub(r"\\[nr]|\r", "\n", text)  # an environment variable keeps \n as two characters
-    pieces = _BEGIN.split(text)
+    pieces = PEM_BEGIN.split(text)
     for words, rest in zip(pieces[1::2], pieces[2::2], strict=True):
         label = " ".join(words.split())
         if label.endswith(kind):
-            end = _END.search(rest)
+            end = PEM_END.search(rest)
             if end is None:
                 raise ValueError("it has no END line")
             yield label, rest[: end.start()].strip("-")

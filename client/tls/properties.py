@@ -7,10 +7,12 @@ OpenSSL does here. Any other value asks for something that would not happen.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final, cast
+from typing import TYPE_CHECKING, Final, cast
 
-from barnabas.client.tls.pem import is_pem
-from barnabas.client.tls.settings import TlsMistake, TlsSettings, names_in
+from barnabas.client.tls.settings import TlsMistake, TlsSettings, is_pem, names_in
+
+if TYPE_CHECKING:
+    import ssl
 
 _ARGUMENTS: Final = {
     "ssl.truststore.location": "ssl_cafile",
@@ -70,6 +72,19 @@ def tls_settings(properties: Mapping[str, str], *, connects: bool = True) -> Tls
             raise TlsMistake("ssl.protocol", "TLSv1.2 is not among ssl.enabled.protocols")
         found["ssl_enabled_protocols"] = ",".join(name for name in versions if name != "TLSv1.3")
     return cast("TlsSettings", found)
+
+
+def context_of_properties(properties: Mapping[str, str]) -> ssl.SSLContext:
+    """A client's context, from the `ssl.` options among those of a login module. Raises TlsMistake."""
+    from barnabas.client.tls.contexts import client_context  # commands without TLS do not load OpenSSL
+
+    if unknown := [name for name in properties if name.startswith("ssl.") and name not in NAMES]:
+        raise TlsMistake(unknown[0], "is not a known setting")
+    settings = tls_settings(properties)
+    try:
+        return client_context(settings)
+    except TlsMistake as error:
+        raise TlsMistake(kafka_name(error.setting, properties), error.reason) from None
 
 
 def kafka_name(argument: str, properties: Mapping[str, str]) -> str:

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
-from typing import TypedDict
+from typing import Final, TypedDict
+
+PEM_BEGIN: Final = re.compile(r"-BEGIN\s*([A-Z][A-Z0-9#\s]{0,60})-")
+PEM_END: Final = re.compile(r"-END\s*[A-Z][A-Z0-9#\s]{0,60}-")
 
 
 class TlsSettings(TypedDict, total=False):
@@ -27,6 +31,11 @@ class TlsMistake(ValueError):
         super().__init__(f"{setting}: {reason}")
         self.setting = setting
         self.reason = reason
+
+
+def is_pem(value: str) -> bool:
+    """Whether this is PEM text itself, and not the name of a file."""
+    return "-----BEGIN " in value or bool(PEM_BEGIN.search(value) and PEM_END.search(value))
 
 
 def names_in(value: str | Sequence[str] | None) -> list[str]:

@@ -12,9 +12,9 @@ from barnabas.client.text_files import UnreadableText, decode_text
 from barnabas.client.tls.certificates import Certificate
 from barnabas.client.tls.entries import BadStore, KeyEntry, Store, WrongKeyPassword
 from barnabas.client.tls.jks import is_jks, read_jks
-from barnabas.client.tls.pem import certificates_in, is_pem, key_in
+from barnabas.client.tls.pem import certificates_in, key_in
 from barnabas.client.tls.pkcs12 import is_pkcs12, read_pkcs12
-from barnabas.client.tls.settings import TlsMistake, TlsSettings
+from barnabas.client.tls.settings import TlsMistake, TlsSettings, is_pem
 from barnabas.protocol.dataclass import dataclass
 
 Authorities: TypeAlias = tuple[Certificate, ...] | None

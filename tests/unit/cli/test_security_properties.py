@@ -35,6 +35,7 @@ SETTINGS = {
     "ssl_certfile": "/etc/me.pem",
     "ssl_key_password": "key",
     "ssl_check_hostname": False,
+    "ssl_enabled_protocols": "TLSv1.3",
 }
 
 
