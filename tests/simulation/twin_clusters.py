@@ -14,7 +14,7 @@ from __future__ import annotations
 import random
 import sys
 from collections.abc import Iterator
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -31,6 +31,7 @@ from barnabas.client.admin import Admin, NewTopic
 from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.client.consumer import Consumer
 from barnabas.client.producer import Producer
+from barnabas.client.transactions import ProducerFenced
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import Struct
 from barnabas.protocol.messages import request_class
@@ -142,6 +143,7 @@ class _Twin:
         async with Producer(self._ops) as producer:
             for topic in ("open", *[hidden] * size):
                 await producer.send(topic, topic.encode(), partition=0, timestamp=1)
+        stack.enter_context(suppress(ProducerFenced))  # the owner may take over the open transactional id
         for name, topic in (("open", f"marked-{hidden}"), (hidden, hidden)):
             writer = await stack.enter_async_context(
                 Producer(self._ops, transactional_id=name, transaction_timeout=900)
