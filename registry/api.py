@@ -14,6 +14,7 @@ from typing import Any, Final, Protocol, TypeVar
 
 from barnabas.protocol.dataclass import dataclass
 from barnabas.registry import queries
+from barnabas.registry.contracts import EMPTY, SETTINGS, is_metadata, is_rule_set
 from barnabas.registry.decision import Decision
 from barnabas.registry.deletion import delete_subject, delete_version
 from barnabas.registry.errors import (
@@ -25,7 +26,7 @@ from barnabas.registry.errors import (
 )
 from barnabas.registry.formats.library import Library
 from barnabas.registry.permissions import EVERYTHING, Operation, Rights
-from barnabas.registry.records import AVRO, Schema, SchemaVersion, as_text, read_references
+from barnabas.registry.records import AVRO, LATEST, Schema, SchemaVersion, as_text, read_references
 from barnabas.registry.registration import Registration, register
 from barnabas.registry.routes import check
 from barnabas.registry.settings_changes import delete_config, delete_mode, set_config, set_mode
@@ -35,7 +36,7 @@ from barnabas.registry.workers import Workers
 
 T = TypeVar("T")
 Json = Any
-_CONFIG: Final = ("compatibility", "compatibilityGroup", "normalize")
+_CONFIG: Final = ("compatibility", "compatibilityGroup", "normalize", "validateNewSchemas", *SETTINGS)
 """The settings that this registry supports. Others are refused, so that nobody relies on them."""
 
 
@@ -187,7 +188,9 @@ class Api:
     async def _register(self, call: Call, subject: Subject) -> Json:
         schema, body = _schema(call, subject), call.body
         version, id = _whole(body.get("version") or 0), _whole(-1 if body.get("id") is None else body["id"])
-        wanted = Registration(schema, max(version, 0), id, call.flag("normalize"), call.flag("force"))
+        wanted = Registration(
+            schema, version if version >= LATEST else 0, id, call.flag("normalize"), call.flag("force")
+        )
         found = await self._log.write(partial(register, library=self._library, subject=subject, wanted=wanted))
         return {"id": found.id, "version": found.version, **self._content(call, found)}
 
@@ -332,7 +335,7 @@ def _in_context(call: Call) -> Call:
 def _schema(call: Call, subject: Subject) -> Schema:
     """The schema in the body. RegistryError if the user may not read what it refers to."""
     found = _object(call.body)
-    text = found.get("schema")
+    text = "" if found.get("schema") is None else found["schema"]
     if not isinstance(text, str):
         raise invalid_schema("Empty schema")
     try:
@@ -342,13 +345,31 @@ def _schema(call: Call, subject: Subject) -> Schema:
     for reference in references:
         call.rights.check(Operation.READ, subject.beside(reference.subject))
     kind = found.get("schemaType") or AVRO
-    return Schema(text, str(kind).upper(), references, as_text(found.get("metadata")), as_text(found.get("ruleSet")))
+    return Schema(text, str(kind).upper(), references, _contract(found, "metadata"), _contract(found, "ruleSet"))
+
+
+def _contract(body: dict[str, Json], name: str) -> str:
+    """The metadata or the rule set with this name in the body, as text."""
+    found = body.get(name)
+    if found is None:
+        return ""
+    if name.lower().endswith("metadata") and not is_metadata(found):
+        raise RegistryError(
+            422, f"{name} must be an object with the objects tags and properties and the list sensitive"
+        )
+    if name.lower().endswith("ruleset") and not is_rule_set(found):
+        raise RegistryError(422, f"{name} must be an object with lists of rules, such as domainRules")
+    return as_text(found) or EMPTY
 
 
 def _changes(body: Json) -> dict[str, Json]:
     found = _object(body)
     if others := [name for name, value in found.items() if name not in _CONFIG and value is not None]:
         raise RegistryError(422, f"{others[0]} has no effect in this registry. It knows {', '.join(_CONFIG)}")
+    for name in SETTINGS:
+        _contract(found, name)
+    if not isinstance(found.get("validateNewSchemas"), bool | None):
+        raise RegistryError(422, "validateNewSchemas must be true or false")
     changes = {name: value for name, value in found.items() if name in _CONFIG}
     if "compatibility" in changes:
         changes[LEVEL] = changes.pop("compatibility")

@@ -15,6 +15,7 @@ from typing import Final, Protocol, TypeVar
 
 from barnabas.registry.long_work import result_of
 from barnabas.registry.records import Schema
+from barnabas.registry.traits import Traits
 from barnabas.registry.work import TooMuchWork
 
 P = TypeVar("P", bound="Parsed")
@@ -40,6 +41,9 @@ class Parsed(Protocol):
     def schema(self) -> Schema:
         """The schema, with its text in the form in which it is stored."""
         ...
+
+    @property
+    def traits(self) -> Traits: ...
 
     @property
     def serialized(self) -> str:

@@ -9,6 +9,7 @@ from functools import lru_cache
 from typing import Any, Final
 from uuid import UUID
 
+from barnabas.registry.contracts import is_metadata, is_rule_set
 from barnabas.registry.records import Schema
 
 _MOST_KEPT: Final = 10_000
@@ -20,10 +21,11 @@ def guid(schema: Schema) -> str:
     for reference in schema.references:
         digest.update(f"{reference.name}{reference.subject}".encode("utf-8", "replace"))
         digest.update((reference.version & 0xFFFFFFFF).to_bytes(4, "big"))
-    for text, parts in ((schema.metadata, _metadata), (schema.rule_set, _rule_set)):
+    for text, is_valid, parts in ((schema.metadata, is_metadata, _metadata), (schema.rule_set, is_rule_set, _rule_set)):
         if text:
             digest.update(b"\1")
-            for part in parts(json.loads(text)):
+            found = json.loads(text)
+            for part in parts(found) if is_valid(found) else [text]:
                 digest.update(part.encode("utf-8", "replace"))
     return str(UUID(bytes=digest.digest()))
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from barnabas.registry.errors import (
+    RegistryError,
     no_own_compatibility,
     no_own_mode,
     schema_not_found,
@@ -16,7 +17,8 @@ from barnabas.registry.formats.library import MODULES, Library
 from barnabas.registry.guids import guid
 from barnabas.registry.permissions import Operation, Rights
 from barnabas.registry.records import Schema, SchemaVersion
-from barnabas.registry.registration import canonical, check, find
+from barnabas.registry.registration import check
+from barnabas.registry.search import Wanted
 from barnabas.registry.state import State
 from barnabas.registry.subjects import DEFAULT_CONTEXT, EVERY_CONTEXT, GLOBAL_CONTEXT, Subject
 
@@ -95,10 +97,11 @@ def lookup(
     state: State, library: Library, subject: Subject, schema: Schema, *, normalize: bool, deleted: bool
 ) -> SchemaVersion:
     """The version of the subject that has this schema."""
-    wanted = canonical(state, library, subject, schema, normalize=normalize)
-    found = find(state, library, subject, wanted, deleted=deleted)
+    wanted = Wanted(state, library, subject, schema, normalize=normalize)
+    versions = state.versions(subject, deleted=deleted)
+    found = wanted.find(versions, wanted.as_given, wanted.as_next) or wanted.find_incomplete(versions)
     if found is None:
-        raise schema_not_found() if state.versions(subject, deleted=deleted) else subject_not_found(str(subject))
+        raise schema_not_found() if versions else subject_not_found(str(subject))
     return found
 
 
@@ -140,8 +143,13 @@ def reasons_against(
     state: State, library: Library, subject: Subject, number: int | str, schema: Schema, *, normalize: bool
 ) -> list[str]:
     """The reasons why a schema is incompatible with a version, with `"latest"`, or with the subject's ("all")."""
-    wanted = canonical(state, library, subject, schema, normalize=normalize)
+    wanted = Wanted(state, library, subject, schema, normalize=normalize)
     found = state.versions(subject)
+    try:
+        wanted.check_valid()
+    except RegistryError:
+        if wanted.find(found, wanted.as_given, wanted.as_next) is None:
+            raise
     if number == "latest":
         found = found[-1:]
     elif number != "all":

@@ -6,7 +6,8 @@ Keys and values are JSON. The order of a key's fields matters, because compactio
     {"subject":"orders","version":1,"id":1,"schema":"\\"string\\"","deleted":false}
 
 A schema record without a value is a permanent deletion. The other registries ignore the value of NOOP records. This
-registry uses that value to store the last ids that were given out (`LastIds`).
+registry uses that value to store the last ids that were given out (`LastIds`). They also ignore unknown
+fields, such as `barnabas.whole`.
 """
 
 from __future__ import annotations
@@ -23,6 +24,9 @@ from barnabas.registry.long_text import LongText
 from barnabas.registry.subjects import Subject
 
 AVRO: Final = "AVRO"
+LATEST: Final = -1
+"""The version number that stands for the latest version."""
+_WHOLE: Final = "barnabas.whole"
 _LAST_IDS: Final = "barnabas.last.ids"
 _PLACE: Final = ("subject", "offset", "ts")
 """The fields of a value that are not settings: the subject, and where Confluent's registry found an earlier record."""
@@ -56,9 +60,16 @@ class Schema:
     rule_set: str = ""
     """The rule set, as JSON; empty if there is none."""
 
+    @property
+    def sorted_references(self) -> tuple[Reference, ...]:
+        """Its references in their normal form."""
+        return tuple(sorted(set(self.references), key=lambda each: (each.name, each.subject, each.version)))
+
     def property(self, name: str) -> object:
         """One of the properties in its metadata."""
-        return (json.loads(self.metadata).get("properties") or {}).get(name) if self.metadata else None
+        found = json.loads(self.metadata or "{}")
+        properties = found.get("properties") if isinstance(found, dict) else None
+        return properties.get(name) if isinstance(properties, dict) else None
 
     def as_json(self) -> dict[str, object]:
         """Its fields other than the text. Fields with default values are left out."""
@@ -83,6 +94,8 @@ class SchemaVersion:
     id: int
     schema: Schema
     is_deleted: bool = False
+    is_whole: bool = False
+    """Marks a JSON or Protobuf schema that lost nothing. Earlier releases rounded numbers and dropped options."""
 
     def deleted(self) -> SchemaVersion:
         return replace(self, is_deleted=True)
@@ -209,12 +222,14 @@ def _read_schema(subject: Subject, version: int, value: dict[str, Any]) -> Schem
         as_text(value.get("metadata")),
         as_text(value.get("ruleSet")),
     )
-    return SchemaVersion(subject, version, _in_range(value["id"]), schema, bool(value.get("deleted", False)))
+    is_deleted, is_whole = bool(value.get("deleted")), bool(value.get(_WHOLE))
+    return SchemaVersion(subject, version, _in_range(value["id"]), schema, is_deleted, is_whole)
 
 
 def _schema_value(record: SchemaVersion) -> dict[str, object]:
     head = {"subject": str(record.subject), "version": record.version, "id": record.id}
-    return {**head, **record.schema.as_json(), "schema": record.schema.text, "deleted": record.is_deleted}
+    whole = {_WHOLE: True} if record.is_whole else {}
+    return {**head, **record.schema.as_json(), "schema": record.schema.text, "deleted": record.is_deleted, **whole}
 
 
 def _schema_key(subject: Subject, version: int) -> bytes:

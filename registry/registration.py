@@ -11,6 +11,7 @@ from functools import partial
 
 from barnabas.protocol.dataclass import dataclass
 from barnabas.registry.compatibility import Earlier, incompatibilities
+from barnabas.registry.contracts import SETTINGS, has_version, with_version
 from barnabas.registry.decision import Decision, check_writable
 from barnabas.registry.errors import (
     MAX_VERSION,
@@ -21,7 +22,8 @@ from barnabas.registry.errors import (
     store_failed,
 )
 from barnabas.registry.formats.library import Library
-from barnabas.registry.records import ContextSeen, Record, Schema, SchemaGone, SchemaVersion
+from barnabas.registry.records import AVRO, LATEST, ContextSeen, Record, Schema, SchemaGone, SchemaVersion
+from barnabas.registry.search import Wanted, is_blank
 from barnabas.registry.state import FORWARD, IMPORT, LEVEL, READWRITE, State
 from barnabas.registry.subjects import Subject
 
@@ -32,6 +34,7 @@ class Registration:
 
     schema: Schema
     version: int = 0
+    """LATEST asks for a new version unless the latest one has the schema."""
     id: int = -1
     normalize: bool = False
     force: bool = False
@@ -44,18 +47,30 @@ def register(state: State, library: Library, subject: Subject, wanted: Registrat
         raise invalid_subject(str(subject))
     is_import = state.mode(subject) in (IMPORT, FORWARD)
     _check_mode(state, subject, wanted, is_import)
-    schema = canonical(state, library, subject, wanted.schema, normalize=wanted.normalize)
-    known = find(state, library, subject, schema) if wanted.version == 0 else None
-    if known is not None and wanted.id in (-1, known.id):
-        return Decision(known)
-    if not (is_import or wanted.force) and (reasons := check(state, library, subject, schema, state.versions(subject))):
+    versions = state.versions(subject)
+    sent = Wanted(state, library, subject, _with_text(wanted.schema, versions), normalize=wanted.normalize)
+    schema = sent.as_given if is_import else sent.as_next
+    if wanted.version in (0, LATEST):
+        has_settings = any(state.config(subject).get(name) for name in SETTINGS)
+        forms = [schema] if has_settings else [sent.as_given, schema]
+        known = sent.find(versions[-1:] if wanted.version == LATEST else versions, *forms)
+        if known is not None and wanted.id in (-1, known.id):
+            return Decision(known)
+    if not is_import:
+        sent.check_valid()
+    if not (is_import or wanted.force) and (reasons := check(state, library, subject, sent, versions)):
         raise incompatible(str(subject), reasons)
-    id = _id(state, subject, schema, wanted.id)
     everything = state.versions(subject, deleted=True)
     following = _within_limits(everything[-1].version + 1 if everything else 1, f"versions of {subject}")
-    if wanted.version not in (0, following) and not is_import:
+    if wanted.version not in (0, LATEST, following) and not is_import:
         raise invalid_schema("Version is not one more than previous version")
-    new = SchemaVersion(subject, wanted.version or following, id, schema)
+    if not is_import and _states_version(wanted, versions):
+        schema = with_version(schema, following)
+    schema = _as_known(
+        state, subject, schema, (*sent.parsed.traits.other_texts, *([wanted.schema.text] if is_import else []))
+    )
+    id = _id(state, subject, schema, wanted.id)
+    new = SchemaVersion(subject, max(wanted.version, 0) or following, id, schema, is_whole=schema.type != AVRO)
     records: list[Record] = []
     if subject.context not in state.contexts:
         records.append(ContextSeen(subject.context))
@@ -63,40 +78,37 @@ def register(state: State, library: Library, subject: Subject, wanted: Registrat
     return Decision(new, [*records, new])
 
 
-def canonical(state: State, library: Library, subject: Subject, schema: Schema, *, normalize: bool) -> Schema:
-    """The schema in the form in which it is stored. RegistryError if it is invalid."""
-    if not schema.text.removeprefix("\ufeff").strip():
-        raise invalid_schema("Empty schema")
-    normalize = normalize or bool(state.config(subject).get("normalize"))
-    return library.parse(state, subject, schema, normalize=normalize).schema
-
-
-def find(
-    state: State, library: Library, subject: Subject, schema: Schema, *, deleted: bool = False
-) -> SchemaVersion | None:
-    """The latest version of the subject that has this schema, which is in its stored form."""
-    versions = state.versions(subject, deleted=deleted)[::-1]
-    same = next((version for version in versions if version.schema == schema), None)
-    if same is not None:
-        return same
-    # Other registries, and earlier releases of this one, may have stored the same schema in another form.
-    others = (version for version in versions if replace(version.schema, text=schema.text) == schema)
-    return next((each for each in others if library.parse(state, subject, each.schema).schema == schema), None)
-
-
 def check(
-    state: State, library: Library, subject: Subject, schema: Schema, versions: Sequence[SchemaVersion]
+    state: State, library: Library, subject: Subject, sent: Wanted, versions: Sequence[SchemaVersion]
 ) -> list[str]:
     """The reasons why the schema is incompatible with these versions, at the subject's compatibility level."""
-    new = library.parse(state, subject, schema)
     config = state.config(subject)
     group = config.get("compatibilityGroup")
     earlier: list[Earlier] = [
         (each.version, partial(library.parse, state, subject, each.schema))
         for each in versions
-        if group is None or each.schema.property(group) == schema.property(group)
+        if group is None or each.schema.property(group) == sent.as_next.property(group)
     ]
-    return incompatibilities(str(config[LEVEL]), new, earlier)
+    return incompatibilities(str(config[LEVEL]), sent.parsed, earlier)
+
+
+def _with_text(schema: Schema, versions: Sequence[SchemaVersion]) -> Schema:
+    """A request with only metadata or rules adds them to the latest schema."""
+    if versions and is_blank(schema) and (schema.metadata or schema.rule_set):
+        return replace(versions[-1].schema, metadata=schema.metadata, rule_set=schema.rule_set)
+    return schema
+
+
+def _states_version(wanted: Registration, versions: Sequence[SchemaVersion]) -> bool:
+    """Whether the metadata of the new version gets the version's number."""
+    source = versions[-1].schema if versions and not wanted.schema.metadata else wanted.schema
+    return wanted.version == LATEST or has_version(source)
+
+
+def _as_known(state: State, subject: Subject, schema: Schema, other_texts: Sequence[str]) -> Schema:
+    """The schema with a text that has an id already, if there is one."""
+    spellings = [schema, *(replace(schema, text=text) for text in other_texts)]
+    return next((each for each in spellings if state.id_of(subject.context, each) is not None), schema)
 
 
 def _check_mode(state: State, subject: Subject, wanted: Registration, is_import: bool) -> None:

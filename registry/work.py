@@ -15,6 +15,8 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Final
 
+from barnabas.protocol.schema_languages.patterns import compiled
+
 MOST_STEPS: Final = 200_000
 """About a second."""
 _FEW_STEPS: Final = 2000
@@ -62,7 +64,7 @@ class Work:
     def search(self, expression: str, text: str) -> bool:
         """Whether the expression matches somewhere in the text."""
         self.do(1 + most_steps(expression, len(text)) // _STEPS_OF_EXPRESSION)
-        return re.search(expression, text) is not None
+        return compiled(expression).search(text) is not None
 
 
 def most_steps(expression: str, length: int) -> int:

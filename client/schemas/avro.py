@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import json
 from io import BytesIO
 from typing import Any, Final
 
-from fastavro import parse_schema, schemaless_reader, schemaless_writer
-from fastavro.schema import SchemaParseException, UnknownType
+from fastavro import schemaless_reader, schemaless_writer
 
 from barnabas.client.schemas.avro_derived import avro_schema
-from barnabas.client.schemas.avro_json import from_json, to_json
+from barnabas.client.schemas.avro_json import from_json, to_json, with_named_texts
+from barnabas.client.schemas.avro_tables import FIELD, tables
 from barnabas.client.schemas.schema import Schema, WithReferences
 from barnabas.client.schemas.typed import Shape, Shapes
-
-_FIELD: Final = "_"
-_BYTES: Final = ("bytes", {"type": "bytes"})
+from barnabas.protocol.schema_languages.avro_parser import parse_avro
+from barnabas.protocol.schema_languages.avro_types import AvroType
 
 
 def schema_of(hint: Any) -> Schema:
@@ -27,15 +25,15 @@ class AvroFormat:
     """See `barnabas.client.schemas.formats.Format`."""
 
     def __init__(self, written: WithReferences, hint: Any = None, reader: WithReferences | None = None) -> None:
-        raw = _read(written.schema.text)
-        name, namespace = (raw.get("name"), raw.get("namespace")) if isinstance(raw, dict) else (None, None)
-        self.name: Final = f"{namespace}.{name}" if name and namespace and "." not in name else name
-        self._is_bytes: Final = raw in _BYTES
-        # fastavro resolves the names of other schemas only inside a record. A record with one field encodes to the same
-        # bytes as that field.
-        self._is_inside: Final = reader is not None or self.name is None
-        self._schema: Final = _parse(written, inside=self._is_inside)
-        self._reader: Final = None if reader is None else _parse(reader, inside=True)
+        type = _parse(written)
+        self.name: Final = type.name or None
+        self._is_bytes: Final = type.kind == "bytes" and not type.properties
+        self._is_inside: Final = reader is not None or type.kind != "record"  # fastavro resolves names only in records
+        try:
+            self._schema: Final = tables(type, inside=self._is_inside)
+            self._reader: Final = None if reader is None else tables(_parse(reader), inside=True)
+        except RecursionError:
+            raise ValueError("the schema is nested too deeply") from None
         shapes = Shapes({}, names_records=True)
         self._shape: Final = Shape() if hint is None else shapes.of(hint)
         self._has_names: Final = shapes.has_names
@@ -45,11 +43,18 @@ class AvroFormat:
             value = self._shape.out(value)
         if self._is_bytes:
             return bytes(value)  # without a length, as other clients do it
-        data = BytesIO()
+        whole = {FIELD: value} if self._is_inside else value
         try:
-            schemaless_writer(data, self._schema, {_FIELD: value} if self._is_inside else value)
+            try:
+                return self._written(whole)
+            except ValueError:
+                return self._written(with_named_texts(whole, self._schema, self._schema["__named_schemas"]))
         except (TypeError, ValueError, KeyError, AttributeError, OverflowError) as error:
-            raise ValueError(str(error).removesuffix(f" on field {_FIELD}")) from error
+            raise ValueError(str(error).removesuffix(f" on field {FIELD}")) from error
+
+    def _written(self, value: Any) -> bytes:
+        data = BytesIO()
+        schemaless_writer(data, self._schema, value)
         return data.getvalue()
 
     def encode_json(self, value: Any) -> bytes:
@@ -65,27 +70,12 @@ class AvroFormat:
         else:
             value = schemaless_reader(BytesIO(data), self._schema, self._reader, self._has_names, self._has_names)
             if self._is_inside:
-                value = value[_FIELD]
+                value = value[FIELD]
         return value if self._shape.back is None else self._shape.back(value)
 
 
-def _read(text: str) -> Any:
+def _parse(found: WithReferences) -> AvroType:
     try:
-        return json.loads(text)
+        return parse_avro(found.schema.text, [each.text for each in found.references.values()]).type
     except (ValueError, RecursionError) as error:
-        raise ValueError(f"the schema is not valid JSON: {error}") from None
-
-
-def _parse(found: WithReferences, *, inside: bool) -> Any:
-    """Raises ValueError if fastavro rejects the schema. `inside`: parse it as the only field of a record."""
-    named: dict[str, Any] = {}
-    raw = _read(found.schema.text)
-    try:
-        for each in found.references.values():
-            parse_schema(_read(each.text), named, _ignore_default_error=True)
-        whole = {"type": "record", "name": _FIELD, "fields": [{"name": _FIELD, "type": raw}]} if inside else raw
-        return parse_schema(whole, named, _ignore_default_error=True)
-    except UnknownType as error:
-        raise ValueError(f"the schema has an undefined name: {error.name}") from None
-    except (SchemaParseException, KeyError, TypeError, AttributeError, RecursionError) as error:
-        raise ValueError(f"this is not a valid Avro schema: {error!r}") from None
+        raise ValueError(f"this is not a valid Avro schema: {error}") from None

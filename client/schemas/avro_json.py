@@ -13,6 +13,8 @@ from decimal import Decimal, InvalidOperation
 from typing import Any, Final, TypeAlias, cast
 from uuid import UUID
 
+from barnabas.protocol.schema_languages.avro_defaults import is_integer
+
 Named: TypeAlias = Mapping[str, Any]
 
 
@@ -54,8 +56,27 @@ def from_json(value: Any, schema: Any, named: Named) -> Any:
             return _decimal(value)
         case "bytes" | "fixed":
             return value.encode("latin-1")
+        case "string" if logical == "uuid":
+            UUID(value)  # readers would fail on anything else
         case "int" | "long" if isinstance(value, str):
             return next(read for name, read in _TEXTS.items() if logical.startswith(name))(value)
+    return value
+
+
+def with_named_texts(value: Any, schema: Any, named: Named) -> Any:
+    """A Python value in which each text in a union names its type. fastavro would take it for a date, and fail."""
+    if isinstance(schema, list):
+        fitting = [each for each in schema if _fits(value, each, named)]
+        if isinstance(value, str):
+            return next(((_name(each), value) for each in fitting if _name(each) in ("string", *named)), value)
+        return with_named_texts(value, fitting[0], named) if fitting else value
+    definition = _definition(schema, named)
+    if isinstance(value, list) and "items" in definition:
+        return [with_named_texts(each, definition["items"], named) for each in value]
+    if isinstance(value, dict):
+        types = {field["name"]: field["type"] for field in definition.get("fields", ())}
+        rest = definition.get("values", "null")
+        return {name: with_named_texts(each, types.get(name, rest), named) for name, each in value.items()}
     return value
 
 
@@ -67,21 +88,24 @@ def _definition(schema: Any, named: Named) -> Mapping[str, Any]:
 def _of_union(value: Any, types: list[Any], named: Named) -> Any:
     if value is None and "null" in types:
         return None
+    candidates = [(value, each) for each in types if _fits(value, each, named)]
     if isinstance(value, dict) and len(value) == 1:
         [(name, content)] = value.items()
         for each in types:
-            if name in (_name(each), _name(each).rpartition(".")[2]) and not _fits(value, each, named):
-                return _chosen(content, each, named)
-    for each in types:
-        if _fits(value, each, named):
-            return _chosen(value, each, named)
-    raise ValueError(f"{value!r} fits no type of {' | '.join(map(_name, types))}")
+            if name in (_name(each), _name(each).rpartition(".")[2]):
+                candidates.insert(len(candidates) if _fits(value, each, named) else 0, (content, each))
+    errors: list[ValueError] = []
+    for content, each in candidates:
+        try:
+            return _chosen(content, each, named)
+        except ValueError as error:
+            errors.append(error)
+    raise errors[0] if errors else ValueError(f"{value!r} fits no type of {' | '.join(map(_name, types))}")
 
 
 def _chosen(value: Any, schema: Any, named: Named) -> Any:
-    """Several records may have the same fields, so fastavro gets the name."""
-    made = from_json(value, schema, named)
-    return (_name(schema), made) if isinstance(made, dict) and _name(schema) in named else made
+    """Several types may fit the value, so fastavro gets the name."""
+    return _name(schema), from_json(value, schema, named)
 
 
 def _name(schema: Any) -> str:
@@ -99,12 +123,14 @@ def _fits(value: Any, schema: Any, named: Named) -> bool:
             return isinstance(value, bool)
         case "int" | "long":
             is_text = isinstance(value, str) and logical.startswith(tuple(_TEXTS))
-            return is_text or (isinstance(value, int) and not isinstance(value, bool))
+            return is_text or is_integer(value, kind)
         case "float" | "double":
             return isinstance(value, int | float) and not isinstance(value, bool)
         case "bytes" | "fixed" if logical == "decimal":
             return isinstance(value, str | int | float) and not isinstance(value, bool)
-        case "string" | "bytes" | "fixed":
+        case "fixed":
+            return isinstance(value, str) and len(value) == definition["size"]
+        case "string" | "bytes":
             return isinstance(value, str)
         case "enum":
             return value in definition["symbols"]
@@ -118,9 +144,13 @@ def _fits(value: Any, schema: Any, named: Named) -> bool:
 
 
 def _wrong_fields(value: Mapping[str, Any], record: Mapping[str, Any]) -> list[str]:
-    known = {field["name"]: "default" in field or "null" in field["type"] for field in record["fields"]}
+    known = {field["name"]: "default" in field or _is_nullable(field["type"]) for field in record["fields"]}
     unknown = [f"has no field {name!r}" for name in value if name not in known]
     return unknown + [f"needs {name!r}" for name, may_lack in known.items() if not may_lack and name not in value]
+
+
+def _is_nullable(schema: Any) -> bool:
+    return "null" in schema if isinstance(schema, list) else bool(schema == "null")
 
 
 def _help(value: Any, definition: Mapping[str, Any]) -> str:

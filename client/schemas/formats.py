@@ -84,8 +84,9 @@ async def with_references(registry: SchemaRegistry, schema: Schema) -> WithRefer
         if is_ready:
             found.setdefault(reference.name, needed[reference.name])
         elif reference.name not in needed:
+            is_numbered = reference.version != -1  # -1 stands for the latest version that is not deleted
             version = await registry.version(
-                reference.subject, reference.version, deleted=True, compiled=schema.type == "PROTOBUF"
+                reference.subject, reference.version, deleted=is_numbered, compiled=schema.type == "PROTOBUF"
             )
             needed[reference.name] = version.schema
             waiting.append((reference, True))

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 from collections.abc import Callable
 from datetime import date, datetime, time
 from decimal import Decimal
 from typing import Any, Final
 from uuid import UUID
 
-from jsonschema.exceptions import SchemaError, best_match
-from jsonschema.validators import Draft7Validator, validator_for
-from referencing import Registry, Resource
+from jsonschema.exceptions import best_match
 from referencing.exceptions import Unresolvable
-from referencing.jsonschema import DRAFT7
 
 from barnabas.client.schemas.json_derived import json_schema
+from barnabas.client.schemas.json_validator import validator_of
 from barnabas.client.schemas.schema import Schema, WithReferences
 from barnabas.client.schemas.typed import Shape, Shapes
+from barnabas.protocol.schema_languages.json_documents import read_schema
 
 
 def _bytes_as_text(value: bytes) -> str:
@@ -51,12 +51,9 @@ class JsonFormat:
         """If `reader` is given, its schema is used instead."""
         chosen = written if reader is None else reader
         raw = _read(chosen.schema.text)
-        resources = [
-            (name, Resource.from_contents(_read(each.text), DRAFT7)) for name, each in chosen.references.items()
-        ]
-        registry: Registry[Any] = Registry().with_resources(resources)
+        references = {name: _read(each.text) for name, each in chosen.references.items()}
         self.name: Final = raw.get("title") if isinstance(raw, dict) else None
-        self._validator: Final = validator_for(raw, default=Draft7Validator)(raw, registry=registry)
+        self._validator: Final = validator_of(raw, references)
         self._shape: Final = Shape() if hint is None else _SHAPES.of(hint)
 
     def encode(self, value: Any) -> bytes:
@@ -76,17 +73,14 @@ class JsonFormat:
             error = best_match(self._validator.iter_errors(value))
         except Unresolvable as unknown:
             raise ValueError(f"the schema refers to {unknown.ref!r}, which it does not have") from None
+        except re.error as unknown:
+            raise ValueError(f"unevaluatedProperties cannot be used with the pattern {unknown.pattern!r}") from None
         if error is not None:
             raise ValueError(f"{error.json_path}: {error.message}")
 
 
 def _read(text: str) -> Any:
     try:
-        raw = json.loads(text)
-        if isinstance(raw, dict):
-            validator_for(raw, default=Draft7Validator).check_schema(raw)
-    except SchemaError as error:
-        raise ValueError(f"this is not a valid JSON Schema: {error.json_path}: {error.message}") from None
+        return read_schema(text)
     except (ValueError, RecursionError) as error:
-        raise ValueError(f"the schema is not valid JSON: {error}") from None
-    return raw
+        raise ValueError(f"this is not a valid JSON Schema: {error}") from None

@@ -8,9 +8,7 @@ from __future__ import annotations
 
 import base64
 import binascii
-import re
-from collections.abc import Iterable, Iterator
-from importlib import import_module
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final, TypeAlias
 
 from google.protobuf.descriptor import FileDescriptor
@@ -21,9 +19,9 @@ from google.protobuf.message import DecodeError, Message
 from google.protobuf.message_factory import GetMessageClass
 
 from barnabas.client.schemas.schema import Schema, WithReferences
+from barnabas.protocol.schema_languages.protobuf_built_in import built_in
 
 Place: TypeAlias = tuple[int, ...]
-_WELL_KNOWN: Final = re.compile(r"google/(protobuf|type)/[a-z_]+\.proto")
 _FIRST: Final = (0,)
 _MOST_STEPS: Final = 100
 """The maximum nesting depth of messages."""
@@ -38,11 +36,6 @@ def schema_of(hint: Any) -> Schema:
 def file_schema(file: FileDescriptor) -> Schema:
     """A compiled file, as registries take it."""
     return Schema(base64.b64encode(file.serialized_pb).decode(), "PROTOBUF")
-
-
-def is_well_known(name: str) -> bool:
-    """Whether every registry and client has the file with this name."""
-    return _WELL_KNOWN.fullmatch(name) is not None
 
 
 class ProtobufFormat:
@@ -60,9 +53,8 @@ class ProtobufFormat:
         self._paths: Final = dict(_messages(file.message_type, (), ""))
         self._pool: Final = DescriptorPool()
         if hint is None:
-            for name, schema in written.references.items():
-                _add(self._pool, _compiled(schema.text, name))
-            _add(self._pool, file)
+            references = {name: _compiled(each.text, name) for name, each in written.references.items()}
+            _add(self._pool, file, references)
         own = self._paths.get(_FIRST, "") if hint is None else _path(hint)
         self.name: Final = self._package + own
         self._head: Final = _place_bytes(next((place for place, path in self._paths.items() if path == own), None))
@@ -71,7 +63,7 @@ class ProtobufFormat:
         """A message, or a dict in Protobuf's JSON."""
         message_type = self._class(self.name.removeprefix(self._package))
         if isinstance(value, dict):
-            value = ParseDict(value, message_type())
+            value = ParseDict(value, message_type(), descriptor_pool=message_type.DESCRIPTOR.file.pool)
         elif self._hint is not None and not isinstance(value, self._hint):
             raise ValueError(f"it is a {type(value).__name__}, not a {self._hint.__name__}")
         if self._head is None:
@@ -93,7 +85,8 @@ class ProtobufFormat:
     encode_json = encode
 
     def decode_json(self, data: bytes) -> Any:
-        return MessageToDict(self.decode(data), preserving_proto_field_name=True)
+        message = self.decode(data)
+        return MessageToDict(message, preserving_proto_field_name=True, descriptor_pool=message.DESCRIPTOR.file.pool)
 
     def _class(self, path: str) -> type[Message]:
         if self._hint is not None:
@@ -123,25 +116,23 @@ def _compiled(text: str, name: str) -> FileDescriptorProto | None:
     return file
 
 
-def _add(pool: DescriptorPool, file: FileDescriptorProto | None) -> None:
-    """Add a file, and before it the well-known ones that it imports. ValueError if one is missing."""
-    if file is None:
-        raise ValueError("the registry cannot compile schemas of Protobuf; give the class of the message")
-    for name in file.dependency:
-        if is_well_known(name):
-            _add_well_known(pool, name)
-    try:
-        pool.Add(file)
-    except TypeError as error:
-        raise ValueError(f"the schema makes no sense: {error}") from None
-
-
-def _add_well_known(pool: DescriptorPool, name: str) -> None:
-    try:
-        module = import_module(name.removesuffix(".proto").replace("/", ".") + "_pb2")
-    except ImportError:
-        raise ValueError(f"the schema imports {name}, which is not installed") from None
-    _add(pool, FileDescriptorProto.FromString(module.DESCRIPTOR.serialized_pb))
+def _add(pool: DescriptorPool, root: FileDescriptorProto, references: Mapping[str, FileDescriptorProto | None]) -> None:
+    """Add a file after all that it imports. A reference replaces a built-in file. ValueError if one is missing."""
+    seen: set[str] = set()
+    waiting = [(root, iter(root.dependency))]
+    while waiting:
+        name = next((each for each in waiting[-1][1] if each not in seen), None)
+        if name is None:
+            try:
+                pool.Add(waiting.pop()[0])
+            except TypeError as error:
+                raise ValueError(f"the schema makes no sense: {error}") from None
+            continue
+        seen.add(name)
+        file = references[name] if name in references else built_in(name)
+        if file is None:
+            raise ValueError(f"the schema imports {name}, which is not installed, and the registry did not compile it")
+        waiting.append((file, iter(file.dependency)))
 
 
 def _place_bytes(place: Place | None) -> bytes | None:

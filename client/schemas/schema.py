@@ -51,11 +51,11 @@ class Schema:
     def as_json(self) -> dict[str, Any]:
         """The JSON to send to the registry."""
         references = [{"name": each.name, "subject": each.subject, "version": each.version} for each in self.references]
-        optional = {"references": references, "metadata": self.metadata, "ruleSet": self.rule_set}
+        optional = {"references": references or None, "metadata": self.metadata, "ruleSet": self.rule_set}
         return {
             "schema": self.text,
             "schemaType": self.type,
-            **{name: value for name, value in optional.items() if value},
+            **{name: value for name, value in optional.items() if value is not None},
         }
 
 

@@ -15,8 +15,9 @@ from barnabas.client.schemas.formats import Format, format_of, schema_of, with_r
 from barnabas.client.schemas.framing import prefix
 from barnabas.client.schemas.lookups import Lookups
 from barnabas.client.schemas.rest import SchemaRegistry
-from barnabas.client.schemas.schema import Reference, Schema, SchemaVersion, WithReferences
+from barnabas.client.schemas.schema import Reference, Schema, WithReferences
 from barnabas.client.serializer import LookUpFirst, TopicSerializer
+from barnabas.protocol.schema_languages.protobuf_names import is_built_in
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
@@ -102,12 +103,14 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
         subject = self._subject(topic, is_key, None if format is None else format.name)
         if own is None or self._uses_latest:
             version = await self._registry.version(subject)
-            _check_rules(version)
-            id, format = version.id, None
+            id, registered, format = version.id, version.schema, None
         elif self._registers:
             id = await self._registry.register(subject, own.schema, normalize=self._normalizes)
+            registered = await self._registry.schema(id, subject=subject)  # it may have inherited rules
         else:
-            id = (await self._registry.look_up(subject, own.schema, normalize=self._normalizes)).id
+            version = await self._registry.look_up(subject, own.schema, normalize=self._normalizes)
+            id, registered = version.id, version.schema
+        _check_rules(subject, registered)
         if format is None:
             format = self._format(await written_with(self._registry, id))
         encode = format.encode_json if self._from_json else format.encode
@@ -163,11 +166,11 @@ class ProtobufSerializer(SchemaSerializer[T]):
         return WithReferences(replace(self._schema, references=references))
 
     async def _imported(self, file: Any) -> tuple[Reference, ...]:
-        from barnabas.client.schemas.protobuf import file_schema, is_well_known
+        from barnabas.client.schemas.protobuf import file_schema
 
         found = []
         for each in file.dependencies:
-            if not is_well_known(each.name):
+            if not is_built_in(each.name):
                 schema = replace(file_schema(each), references=await self._imported(each))
                 if self._registers:
                     await self._registry.register(each.name, schema, normalize=self._normalizes)
@@ -183,10 +186,11 @@ def _encode(head: bytes, encode: Callable[[Any], bytes], subject: str, value: An
         raise SerializationError(f"{subject}: the value does not fit the schema: {error}") from error
 
 
-def _check_rules(version: SchemaVersion) -> None:
+def _check_rules(subject: str, schema: Schema) -> None:
     """Rules may say that fields must be encrypted, so they cannot be ignored."""
-    rules = version.schema.rule_set or {}
-    if found := [each for kind in ("domainRules", "encodingRules") for each in rules.get(kind) or ()]:
+    rules = schema.rule_set or {}
+    listed = [each for kind in ("domainRules", "encodingRules") for each in rules.get(kind) or ()]
+    if found := [each for each in listed if not each.get("disabled") and each.get("mode") != "READ"]:
         raise ConfigurationError(
-            f"{version.subject} has the rule {found[0].get('name')!r}, and this client cannot carry out rules"
+            f"{subject} has the rule {found[0].get('name')!r}, and this client cannot carry out rules"
         )

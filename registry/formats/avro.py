@@ -1,25 +1,24 @@
-"""Schemas of type AVRO. fastavro checks them. The registry stores the text that Java's library would write."""
+"""Schemas of type AVRO. The registry accepts what Java's library accepts, and stores the text that it would write."""
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
-from dataclasses import replace
-from typing import Any, Final
+from typing import Final
 
-from fastavro.schema import SchemaParseException, UnknownType, parse_schema
-
-from barnabas.registry.formats.avro_canonical import canonical
+from barnabas.protocol.schema_languages.avro_parser import parse_avro
+from barnabas.protocol.schema_languages.avro_types import AvroType, named_types
+from barnabas.protocol.schema_languages.avro_writer import avro_text, essence
 from barnabas.registry.formats.avro_reading import differences
-from barnabas.registry.formats.avro_types import AvroType, read_type
 from barnabas.registry.records import Schema
+from barnabas.registry.traits import Traits, digest, stored_form
 
 
 class AvroSchema:
     """See `barnabas.registry.compatibility.Parsed`."""
 
-    def __init__(self, schema: Schema, type: AvroType) -> None:
+    def __init__(self, schema: Schema, traits: Traits, type: AvroType) -> None:
         self.schema: Final = schema
+        self.traits: Final = traits
         self._type: Final = type
 
     @property
@@ -32,36 +31,32 @@ class AvroSchema:
 
 def parse(schema: Schema, references: Mapping[str, str], normalize: bool) -> AvroSchema:
     """See `barnabas.registry.formats.library.Parse`."""
-    checked: dict[str, Any] = {}
-    names: dict[str, AvroType] = {}
-    for text in references.values():
-        _read(text, checked, names)
-    known = set(names)
-    raw, type = _read(schema.text, checked, names)
-    found = replace(schema, text=_compact(canonical(raw, known=known, sorts=normalize)))
-    if normalize:
-        used = sorted(set(schema.references), key=lambda each: (each.name, each.subject, each.version))
-        found = replace(found, references=tuple(used))
-    return AvroSchema(found, type)
+    type, imported, flaws, strict_flaws = parse_avro(schema.text, references.values())
+    normal = _identity(type, normalize=True)
+    traits = Traits(
+        normal if normalize else _identity(type, normalize=False),
+        normal,
+        _former_identity(schema.text, references) if '"__' in schema.text else None,
+        flaw=next(iter(flaws), None),
+        strict_flaw=next(iter(strict_flaws), None),
+    )
+    return AvroSchema(stored_form(schema, avro_text(type, imported, normalize=normalize), normalize), traits, type)
 
 
-def _read(text: str, checked: dict[str, Any], names: dict[str, AvroType]) -> tuple[Any, AvroType]:
-    try:
-        raw = json.loads(text.removeprefix("\ufeff"))
-    except json.JSONDecodeError as error:
-        raise ValueError(f"line {error.lineno}, column {error.colno}: {error.msg}") from None
-    try:
-        # Accept invalid defaults, as Confluent's registry does, because many schemas in use have them.
-        parse_schema(raw, checked, _write_hint=False, _ignore_default_error=True)
-    except UnknownType as error:
-        raise ValueError(f"Undefined name: {error.name}") from None
-    except SchemaParseException as error:
-        raise ValueError(str(error)) from None
-    except (KeyError, TypeError, AttributeError) as error:
-        reason = f"{error} is missing" if isinstance(error, KeyError) else "it is not an Avro schema"
-        raise ValueError(reason) from None
-    return raw, read_type(raw, names)
+def _identity(root: AvroType, *, normalize: bool) -> bytes:
+    """It does not matter whether a type is defined in the schema or in a reference."""
+    named = sorted({essence(each, normalize=normalize) for each in named_types(root)})
+    return digest("".join([root.name or essence(root, normalize=normalize), *named]))
 
 
-def _compact(raw: object) -> str:
-    return json.dumps(raw, ensure_ascii=False, separators=(",", ":"))
+def _former_identity(text: str, references: Mapping[str, str]) -> bytes:
+    """Earlier releases dropped attributes whose names begin with two underscores."""
+    root = parse_avro(text, references.values()).type
+    waiting = [root, *named_types(root)]
+    while waiting:
+        type = waiting.pop()
+        for owner in (type, *type.fields):
+            owner.properties = {name: each for name, each in owner.properties.items() if not name.startswith("__")}
+        parts = (*type.branches, *(field.type for field in type.fields), type.inner)
+        waiting += [part for part in parts if part is not None and not part.name]
+    return _identity(root, normalize=True)

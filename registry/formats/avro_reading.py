@@ -4,7 +4,7 @@ specification. Each reason names its place, as Java's library does: `/fields/2/t
 
 from __future__ import annotations
 
-from barnabas.registry.formats.avro_types import AvroField, AvroType
+from barnabas.protocol.schema_languages.avro_types import AvroField, AvroType, simple_name
 from barnabas.registry.work import Work
 
 _PROMOTIONS = {
@@ -51,7 +51,7 @@ class _Comparison:
             where = f"The type (path '{path or '/'}') of a field in the {self._new} schema does not match"
             return [_reason("TYPE_MISMATCH", f"{where} with the {self._old} schema", told)]
         if reader.inner is not None and writer.inner is not None:
-            return self.compare(reader.inner, writer.inner, f"{path}/{'items' if reader.kind == 'array' else 'values'}")
+            return self.compare(reader.inner, writer.inner, f"{path}/{reader.inner_key}")
         return self._compare_named(reader, writer, path) if reader.name else []
 
     @property
@@ -78,7 +78,7 @@ class _Comparison:
 
     def _compare_named(self, reader: AvroType, writer: AvroType, path: str) -> list[str]:
         reasons: list[str] = []
-        if _last(reader.name) != _last(writer.name) and writer.name not in reader.aliases:
+        if simple_name(reader.name) != simple_name(writer.name) and writer.name not in reader.aliases:
             where = f"The name of the schema has changed (path '{path}/name')"
             reasons.append(_reason("NAME_MISMATCH", where, f"expected: {writer.name}"))
         if reader.kind == "fixed" and reader.size != writer.size:
@@ -90,24 +90,24 @@ class _Comparison:
             told = f"[{', '.join(missing)}]"
             where = f"The {self._new} schema is missing enum symbols '{told}' at path '{path}/symbols'"
             reasons.append(_reason("MISSING_ENUM_SYMBOLS", f"{where} in the {self._old} schema", told))
-        for number, field in enumerate(reader.fields.values()):
-            reasons += self._compare_field(field, writer, f"{path}/fields/{number}")
+        written = {field.name: field for field in writer.fields}
+        for number, field in enumerate(reader.fields):
+            reasons += self._compare_field(field, written, f"{path}/fields/{number}")
         return reasons
 
-    def _compare_field(self, field: AvroField, writer: AvroType, path: str) -> list[str]:
-        names = (field.name, *field.aliases)
-        written = next((writer.fields[name] for name in names if name in writer.fields), None)
-        if written is not None:
-            return self.compare(field.type, written.type, f"{path}/type")
+    def _compare_field(self, field: AvroField, written: dict[str, AvroField], path: str) -> list[str]:
+        found = [written[name] for name in dict.fromkeys((field.name, *field.aliases)) if name in written]
+        if len(found) > 1:
+            where = f"The field '{field.name}' at path '{path}' in the {self._new} schema matches several fields"
+            told = ", ".join(each.name for each in found)
+            return [_reason("NAME_MISMATCH", f"{where} in the {self._old} schema", told)]
+        if found:
+            return self.compare(field.type, found[0].type, f"{path}/type")
         if field.has_default:
             return []
         where = f"The field '{field.name}' at path '{path}' in the {self._new} schema has no default value"
         reason = f"{where} and is missing in the {self._old} schema"
         return [_reason("READER_FIELD_MISSING_DEFAULT_VALUE", reason, field.name)]
-
-
-def _last(name: str) -> str:
-    return name.rpartition(".")[2]
 
 
 def _reason(kind: str, description: str, additional: str) -> str:

@@ -10,12 +10,13 @@ Each reason names its place: `#/properties/price/maximum`.
 
 from __future__ import annotations
 
-import json
+import math
 import re
 from collections.abc import Callable, Mapping, Sequence
-from decimal import Decimal
+from fractions import Fraction
 from typing import Any, Final, NamedTuple
 
+from barnabas.registry.formats.json_text import json_text
 from barnabas.registry.formats.json_types import JsonType
 from barnabas.registry.work import Work
 
@@ -256,7 +257,9 @@ class _Comparison:
             return reasons
         if before is None:
             return [*reasons, Reason("MULTIPLE_OF_ADDED", ("multipleOf",))]
-        new_step, old_step = Decimal(str(after)), Decimal(str(before))
+        if isinstance(after, float) or isinstance(before, float):  # NaN or Infinity
+            return [*reasons, Reason("MULTIPLE_OF_CHANGED", ("multipleOf",))]
+        new_step, old_step = Fraction(after), Fraction(before)
         if old_step % new_step == 0:
             return reasons
         return [*reasons, Reason(f"MULTIPLE_OF_{'CHANGED' if new_step % old_step else 'EXPANDED'}", ("multipleOf",))]
@@ -297,7 +300,7 @@ def _limits(old: JsonType, new: JsonType) -> list[Reason]:
     for table, sign, word in ((_MOST, 1, "DECREASED"), (_LEAST, -1, "INCREASED")):
         for name in table.get(new.kind, ()):
             after, before = _limit(new.raw, name), _limit(old.raw, name)
-            if after is not None and (before is None or (after - before) * sign < 0):
+            if after is not None and (before is None or (after < before if sign > 0 else after > before)):
                 kind = re.sub("([A-Z])", r"_\1", name).upper()
                 reasons.append(Reason(f"{kind}_{'ADDED' if before is None else word}", (name,)))
     return reasons
@@ -307,8 +310,8 @@ def _limit(raw: Any, name: str) -> Any:
     """In older drafts, `exclusiveMaximum` is true or false, and the limit itself is `maximum`."""
     found = raw.get(name)
     if isinstance(found, bool):
-        return raw.get(name.removeprefix("exclusive").lower()) if found else None
-    return found
+        found = raw.get(name.removeprefix("exclusive").lower()) if found else None
+    return None if isinstance(found, float) and math.isnan(found) else found
 
 
 def _others(object: JsonType, additional: str, unevaluated: str, name: str, work: Work) -> JsonType:
@@ -350,7 +353,7 @@ def _are_bytes(*types: JsonType) -> bool:
 
 
 def _comparable(value: Any) -> str:
-    return json.dumps(value, sort_keys=True)
+    return json_text(value, sorts=True)
 
 
 def _most_pairs(fitting: Sequence[Sequence[int]], work: Work) -> int:

@@ -1,29 +1,25 @@
-"""Schemas of type JSON. jsonschema checks them; referencing finds the schemas that they refer to, without a network."""
+"""Schemas of type JSON. Their numbers keep their exact values."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import replace
-from typing import Any, Final
+from typing import Final
 
-from jsonschema.exceptions import SchemaError
-from jsonschema.validators import Draft7Validator, validator_for
-from referencing import Registry, Resource
-from referencing.jsonschema import DRAFT7
-
+from barnabas.protocol.schema_languages.json_documents import documents, read_schema
 from barnabas.registry.formats.json_reading import Reason, differences
+from barnabas.registry.formats.json_text import exact, json_text
 from barnabas.registry.formats.json_types import JsonType, root_type
 from barnabas.registry.records import Schema
-
-_ROOT: Final = "barnabas:root"
+from barnabas.registry.traits import Traits, digest, stored_form
 
 
 class JsonSchema:
     """See `barnabas.registry.compatibility.Parsed`."""
 
-    def __init__(self, schema: Schema, type: JsonType) -> None:
+    def __init__(self, schema: Schema, traits: Traits, type: JsonType) -> None:
         self.schema: Final = schema
+        self.traits: Final = traits
         self._type: Final = type
 
     @property
@@ -36,33 +32,17 @@ class JsonSchema:
 
 def parse(schema: Schema, references: Mapping[str, str], normalize: bool) -> JsonSchema:
     """See `barnabas.registry.formats.library.Parse`."""
-    raw = _read(schema.text)
-    resources = [(name, Resource.from_contents(_read(text), DRAFT7)) for name, text in references.items()]
-    resources.append((_ROOT, Resource.from_contents(raw, DRAFT7)))
-    registry: Registry[Any] = Registry().with_resources(resources)
-    type = root_type(raw, _ROOT, registry)
-    differences(type, type)  # follows every reference, to find broken ones now
-    text = json.dumps(raw, ensure_ascii=False, separators=(",", ":"), sort_keys=normalize)
-    found = replace(schema, text=text)
-    if normalize:
-        used = sorted(set(schema.references), key=lambda each: (each.name, each.subject, each.version))
-        found = replace(found, references=tuple(used))
-    return JsonSchema(found, type)
-
-
-def _read(text: str) -> Any:
+    rounded = json.dumps(read_schema(schema.text), ensure_ascii=False, separators=(",", ":"), sort_keys=True)
+    raw = exact(schema.text)
+    type = root_type(raw, *documents(raw, {name: exact(text) for name, text in references.items()}))
     try:
-        raw = json.loads(text.removeprefix("\ufeff"))
-    except json.JSONDecodeError as error:
-        raise ValueError(f"line {error.lineno}, column {error.colno}: {error.msg}") from None
-    if not isinstance(raw, dict | bool):
-        raise ValueError("a JSON Schema is an object, true or false")
-    try:
-        if isinstance(raw, dict):
-            validator_for(raw, default=Draft7Validator).check_schema(raw)
-    except SchemaError as error:
-        raise ValueError(f"{error.json_path}: {error.message}") from None
-    return raw
+        differences(type, type)  # follows every reference, to find broken ones now
+    except (TypeError, AttributeError) as error:  # no draft describes what a $ref may point at
+        raise ValueError(f"a keyword has a value of the wrong type: {error}") from None
+    normal = json_text(raw, sorts=True)
+    text = normal if normalize else json_text(raw, sorts=False)
+    traits = Traits(digest(text), digest(normal), None if rounded == normal else digest(rounded))
+    return JsonSchema(stored_form(schema, text, normalize), traits, type)
 
 
 def _told(reason: Reason, names: tuple[str, str]) -> str:

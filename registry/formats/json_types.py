@@ -6,12 +6,13 @@ and an enum. Without `type`, the keywords imply it: `{"minLength": 1}` is about 
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from referencing import Registry
 from referencing.exceptions import Unresolvable
+
+from barnabas.registry.formats.json_text import json_text
 
 Raw = Any
 Resolver = Any
@@ -103,7 +104,7 @@ class JsonTypes:
         return JsonType("number", {**raw, "type": kind}, self) if kind == "integer" else JsonType(kind, raw, self)
 
     def _combined(self, name: str, schemas: Sequence[Raw]) -> JsonType:
-        different = {json.dumps(schema, sort_keys=True): schema for schema in schemas}
+        different = {json_text(schema, sorts=True): schema for schema in schemas}
         return JsonType(name, {}, self, list(different.values()))
 
     def _referred(self, raw: Raw) -> JsonType:

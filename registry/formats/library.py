@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from functools import partial
 from importlib import import_module
 from typing import Final, TypeAlias
@@ -12,7 +13,7 @@ from barnabas.protocol.dataclass import dataclass
 from barnabas.registry.compatibility import Parsed
 from barnabas.registry.errors import invalid_schema, too_large
 from barnabas.registry.long_work import result_of
-from barnabas.registry.records import AVRO, Schema
+from barnabas.registry.records import AVRO, LATEST, Schema
 from barnabas.registry.state import State
 from barnabas.registry.subjects import Subject
 
@@ -22,6 +23,8 @@ Parse: TypeAlias = Callable[[Schema, Mapping[str, str], bool], Parsed]
 Raises ValueError with the reason.
 """
 MODULES: Final[Mapping[str, str]] = {AVRO: "avro", "JSON": "json_schema", "PROTOBUF": "protobuf"}
+_Key: TypeAlias = tuple[Schema, tuple[tuple[str, str], ...], bool]
+"""The arguments of `Parse`. The number of a version would not do: it can be deleted, and given to another text."""
 _MOST_KEPT: Final = 2_000_000
 """The cache's limit, in characters of schema text. Each character takes up to 20 bytes once parsed."""
 
@@ -40,35 +43,38 @@ class Library:
 
     def __init__(self, limits: Limits | None = None) -> None:
         self._limits: Final = limits or Limits()
-        self._parsed: Final[OrderedDict[tuple[str, Schema, bool], tuple[Parsed, int]]] = OrderedDict()
+        self._parsed: Final[OrderedDict[_Key, tuple[Parsed, int]]] = OrderedDict()
         """With the length of each."""
         self._characters = 0
 
     def parse(self, state: State, subject: Subject, schema: Schema, *, normalize: bool = False) -> Parsed:
-        """Parse a schema of this subject. Raises RegistryError if it is invalid."""
-        key = (subject.context, schema, normalize)
-        if key in self._parsed:
-            self._parsed.move_to_end(key)
-            return self._parsed[key][0]
-        found = self._parse(state, subject, schema, normalize)
-        for each in (key, (subject.context, found.schema, False)):  # it will be wanted in its stored form, too
-            if each not in self._parsed:
-                self._parsed[each] = found, len(each[1].text)
-                self._characters += len(each[1].text)
-        while self._characters > _MOST_KEPT:
-            self._characters -= self._parsed.popitem(last=False)[1][1]
-        return found
-
-    def _parse(self, state: State, subject: Subject, schema: Schema, normalize: bool) -> Parsed:
+        """Parse a schema of this subject, without its metadata and rules. Raises RegistryError if it makes no sense."""
         if schema.type not in MODULES:
             raise invalid_schema(f"Invalid schema type {schema.type}. Known are {', '.join(MODULES)}")
         self._check_length(schema)
+        if schema.metadata or schema.rule_set:
+            schema = replace(schema, metadata="", rule_set="")
         texts = self._texts(state, subject, schema)
+        key = (schema, tuple(texts.items()), normalize)
+        if key in self._parsed:
+            self._parsed.move_to_end(key)
+            return self._parsed[key][0]
         characters = len(schema.text) + sum(map(len, texts.values()))
-        key = (schema, *texts.items(), normalize)
         found = result_of(key, characters, partial(_parsed, schema, texts, normalize))
         self._check_length(found.schema)
+        self._keep(key, found, characters)
+        traits = found.traits
+        if not (traits.flaw or traits.strict_flaw or traits.former_identity):  # these are facts about one spelling
+            stored = characters - len(schema.text) + len(found.schema.text)
+            self._keep((found.schema, key[1], False), found, stored)  # it will be wanted in its stored form, too
         return found
+
+    def _keep(self, key: _Key, parsed: Parsed, characters: int) -> None:
+        if key not in self._parsed:
+            self._parsed[key] = parsed, characters
+            self._characters += characters
+        while self._characters > _MOST_KEPT:
+            self._characters -= self._parsed.popitem(last=False)[1][1]
 
     def _check_length(self, schema: Schema) -> None:
         if len(schema.text) > self._limits.characters:
@@ -85,6 +91,8 @@ class Library:
             used = owner.beside(reference.subject)
             key = (used, reference.version, reference.name)
             version = state.version(used, reference.version)
+            if reference.version == LATEST:  # some registries stored it like this
+                version = next(reversed(state.versions(used)), None)
             if version is None:
                 where = f'subject "{reference.subject}" and version {reference.version}'
                 raise invalid_schema(f"No schema reference found for {where}")

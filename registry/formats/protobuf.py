@@ -1,43 +1,33 @@
-"""Schemas of type PROTOBUF. protoc, the compiler of Protobuf itself, reads them."""
+"""Schemas of type PROTOBUF, which clients send as text or as a compiled file in base64."""
 
 from __future__ import annotations
 
 import base64
 import binascii
-import os
-import re
-import subprocess
-import sys
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
-from dataclasses import replace
-from functools import partial
-from pathlib import Path, PurePosixPath
-from tempfile import TemporaryDirectory, TemporaryFile
-from typing import IO, Final
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
 
-import grpc_tools
-from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
-from google.protobuf.message import DecodeError
-from grpc_tools import protoc
+from google.protobuf.descriptor_pb2 import FileDescriptorProto
+from google.protobuf.message import DecodeError, Message
 
+from barnabas.registry.formats.protobuf_compiler import compile_file
+from barnabas.registry.formats.protobuf_options import Options
 from barnabas.registry.formats.protobuf_reading import Files, Reason, differences
-from barnabas.registry.formats.protobuf_text import file_text
-from barnabas.registry.long_work import LONG
+from barnabas.registry.formats.protobuf_text import Layout, file_text
 from barnabas.registry.records import Schema
+from barnabas.registry.traits import Traits, digest, stored_form
 
-_ROOT: Final = "barnabas.registry.root.proto"
-_MOST_ERRORS: Final = 20
-_OWN_LOG: Final = re.compile(r"WARNING: All log messages before|[IWEF]\d{4} ")
-"""Matches the log lines of protoc's own libraries."""
-_WELL_KNOWN: Final = str(Path(grpc_tools.__file__).parent / "_proto")
+_COMPARED: Final = Layout(keeps_positions=False)
+_NORMAL: Final = Layout(sorts=True, keeps_positions=False)
+_AS_COMPILED: Final = Layout(moves_oneofs=False)
 
 
 class ProtobufSchema:
     """See `barnabas.registry.compatibility.Parsed`."""
 
-    def __init__(self, schema: Schema, files: Files) -> None:
+    def __init__(self, schema: Schema, traits: Traits, files: Files) -> None:
         self.schema: Final = schema
+        self.traits: Final = traits
         self._files: Final = files
 
     @property
@@ -51,77 +41,74 @@ class ProtobufSchema:
 
 def parse(schema: Schema, references: Mapping[str, str], normalize: bool) -> ProtobufSchema:
     """See `barnabas.registry.formats.library.Parse`."""
-    is_long = len(schema.text) + sum(map(len, references.values())) >= LONG
-    compile = partial(_compile, protoc=_protoc_apart if is_long else _protoc_here)
-    texts = {name: _text(text) for name, text in references.items()}
-    given = _text(schema.text)
-    files = compile({**texts, _ROOT: given})
-    canonical = file_text(files.file)
-    # Keep the given text if the canonical one would lose something, such as options that other files define.
-    text = canonical if _is_same(files.file, compile({**texts, _ROOT: canonical}).file) else given
-    found = replace(schema, text=text)
-    if normalize:
-        used = sorted(set(schema.references), key=lambda each: (each.name, each.subject, each.version))
-        found = replace(found, references=tuple(used))
-    return ProtobufSchema(found, files)
+    texts: dict[str, str] = {}
+    for name, each in references.items():
+        texts[name] = _source(each, texts)[0]
+    given, lost = _source(schema.text, texts)
+    files = compile_file(given, texts)
+    options = Options(files)
+    normal = file_text(files[-1], options, _NORMAL)
+    compared = normal if normalize else file_text(files[-1], options, _COMPARED)
+    text = file_text(files[-1], options, Layout(sorts=normalize, shows_entries=not normalize and "map_entry" in given))
+    others = () if normalize else (file_text(files[-1], options, _AS_COMPILED), given)
+    if options.unknown:  # protoc understood more than the library does, so only the given text has everything
+        text = normal = compared = given
+    elif text != given:
+        files = compile_file(text, texts)
+    flaw = f"neither the file nor its references define the option {min(lost)}" if lost else None
+    identities = [digest(each + "".join(sorted(lost))) for each in (compared, normal)]
+    former = None if _compiled(schema.text) is None else digest(_former_text(files[-1]))
+    traits = Traits(identities[0], identities[1], None if former == identities[1] else former, others, flaw)
+    return ProtobufSchema(
+        stored_form(schema, schema.text if lost else text, normalize), traits, Files(files[-1], files[:-1])
+    )
 
 
-def _is_same(one: FileDescriptorProto, other: FileDescriptorProto) -> bool:
-    return one.SerializeToString(deterministic=True) == other.SerializeToString(deterministic=True)
-
-
-def _text(given: str) -> str:
-    """The text of a schema. Clients may also send the compiled file in base64."""
-    given = given.removeprefix("\ufeff")
+def _compiled(given: str) -> FileDescriptorProto | None:
     try:
-        return file_text(FileDescriptorProto.FromString(base64.b64decode(given, validate=True)))
+        return FileDescriptorProto.FromString(base64.b64decode(given.strip(), validate=True))
     except (binascii.Error, DecodeError, ValueError):
-        return given
+        return None
 
 
-def _compile(texts: Mapping[str, str], protoc: Callable[[list[str], IO[bytes]], int]) -> Files:
-    """Raises ValueError with the line and the reason if the last text is invalid."""
-    with TemporaryDirectory(prefix="barnabas-") as directory, TemporaryFile() as errors:
-        for name, text in texts.items():
-            path = PurePosixPath(name)
-            if path.is_absolute() or ".." in path.parts or not path.name or "\0" in name:
-                raise ValueError(f"{name!r} is not a valid name for an imported file")
-            file = Path(directory, path)
-            file.parent.mkdir(parents=True, exist_ok=True)
-            file.write_text(text, encoding="utf-8")
-        found = Path(directory, "barnabas.registry.found")
-        folders = [f"-I{directory}", f"-I{_WELL_KNOWN}"]
-        if protoc([*folders, f"--descriptor_set_out={found}", "--include_imports", _ROOT], errors):
-            errors.seek(0)
-            told = errors.read().decode("utf-8", "replace").replace(f"{directory}/", "").replace(f"{_ROOT}:", "line ")
-            lines = [line for line in told.splitlines() if not _OWN_LOG.match(line)]
-            raise ValueError("; ".join([*lines[:_MOST_ERRORS], *(["..."] if len(lines) > _MOST_ERRORS else [])]))
-        *imported, root = FileDescriptorSet.FromString(found.read_bytes()).file
-    return Files(root, imported)
+def _source(given: str, references: Mapping[str, str]) -> tuple[str, set[str]]:
+    """The text of a schema, and the custom options of a compiled file that no file defines."""
+    given = given.removeprefix("\ufeff")
+    file = _compiled(given)
+    if file is None:
+        return given, set()
+    options = Options()
+    text = file_text(file, options, _AS_COMPILED)
+    if options.unknown:
+        options = Options(compile_file(text, references))
+        text = file_text(file, options, _AS_COMPILED)
+    return text, options.unknown
 
 
-def _protoc_here(arguments: list[str], errors: IO[bytes]) -> int:
-    with _errors_go_to(errors):
-        return int(protoc.main(["protoc", *arguments]))
+def _former_text(file: FileDescriptorProto) -> str:
+    """What earlier releases kept of a compiled file: no `extend`, and only simple standard options."""
+    kept = FileDescriptorProto.FromString(file.SerializeToString())
+    for part in _parts(kept):
+        kind = part.DESCRIPTOR.name
+        if kind in ("ServiceDescriptorProto", "MethodDescriptorProto", "OneofDescriptorProto", "ExtensionRange"):
+            part.ClearField("options")
+        elif kind in ("FileDescriptorProto", "DescriptorProto"):
+            part.ClearField("extension")
+        elif kind.endswith("Options"):
+            for field, _ in part.ListFields():
+                if field.message_type is not None and not field.is_extension:
+                    part.ClearField(field.name)
+        elif kind == "FieldDescriptorProto" and part.type == part.TYPE_GROUP:
+            part.type = part.TYPE_MESSAGE
+    return file_text(kept, Options(), _NORMAL)
 
 
-def _protoc_apart(arguments: list[str], errors: IO[bytes]) -> int:
-    """Run protoc in a separate process. In ours it would block all other threads, and our log would go to `errors`."""
-    command = [sys.executable, "-P", "-m", "grpc_tools.protoc", *arguments]
-    return subprocess.run(command, stdin=subprocess.DEVNULL, stderr=errors, check=False).returncode
-
-
-@contextmanager
-def _errors_go_to(file: IO[bytes]) -> Iterator[None]:
-    """protoc writes its errors to descriptor 2, so redirect that to this file for the milliseconds that it runs."""
-    sys.stderr.flush()
-    kept = os.dup(2)
-    os.dup2(file.fileno(), 2)
-    try:
-        yield
-    finally:
-        os.dup2(kept, 2)
-        os.close(kept)
+def _parts(message: Any) -> Iterator[Any]:
+    yield message
+    for field, value in message.ListFields():
+        if field.message_type is not None and not field.is_extension:
+            for each in [value] if isinstance(value, Message) else value:
+                yield from _parts(each)
 
 
 def _told(reason: Reason, names: tuple[str, str]) -> str:

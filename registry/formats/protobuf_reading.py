@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, NamedTuple
 
-from google.protobuf.descriptor_pb2 import DescriptorProto, FieldDescriptorProto, FileDescriptorProto
+from google.protobuf.descriptor_pb2 import DescriptorProto, FeatureSet, FieldDescriptorProto, FileDescriptorProto
 
 from barnabas.registry.work import Work
 
@@ -47,6 +47,13 @@ class Files:
         """By full name, with the name without the package."""
         for each in (*imported, file):
             self._add(each.message_type, f".{each.package}" if each.package else "", "")
+
+    def is_delimited(self, field: FieldDescriptorProto) -> bool:
+        """Whether this message field is encoded as a group, between two tags and without a length."""
+        if self.messages[field.type_name][0].options.map_entry:
+            return False
+        encoding = field.options.features.message_encoding or self.file.options.features.message_encoding
+        return field.type == FieldDescriptorProto.TYPE_GROUP or encoding == FeatureSet.DELIMITED
 
     def _add(self, messages: Iterable[DescriptorProto], package: str, outer: str) -> None:
         for message in messages:
@@ -96,9 +103,9 @@ class _Comparison:
             place = (*path, str(number))
             if before is not None and after is not None:
                 reasons += self._compare_field(before, after, place)
-            elif before is None and after is not None and after.label == _REQUIRED:
+            elif before is None and after is not None and _is_required(after):
                 reasons.append(Reason("REQUIRED_FIELD_ADDED", place))
-            elif before is not None and after is None and before.label == _REQUIRED:
+            elif before is not None and after is None and _is_required(before):
                 reasons.append(Reason("REQUIRED_FIELD_REMOVED", place))
         reasons += self.compare_types(old.nested_type, new.nested_type, path)
         self._open.remove(pair)
@@ -117,13 +124,19 @@ class _Comparison:
             return [Reason("FIELD_NUMERIC_LABEL_CHANGED", path)] if is_other and group != "text" else []
         if before is None or after is None or before[0].options.map_entry != after[0].options.map_entry:
             return [Reason("FIELD_KIND_CHANGED", path)]
+        if self._old.is_delimited(old) != self._new.is_delimited(new):
+            return [Reason("FIELD_KIND_CHANGED", path)]
         if before[0].options.map_entry:
-            pairs = zip(before[0].field, after[0].field, strict=True)
+            pairs = zip(before[0].field, after[0].field, strict=False)
             return [reason for one, other in pairs for reason in self._compare_field(one, other, path)]
         if before[1] != after[1]:
             return [Reason("FIELD_NAMED_TYPE_CHANGED", path)]
         found = self._compare(before[0], after[0], path) if id(before[0]) not in self._own else []
         return [*found, Reason("FIELD_NAMED_TYPE_CHANGED", path)] if found else []
+
+
+def _is_required(field: FieldDescriptorProto) -> bool:
+    return field.label == _REQUIRED or field.options.features.field_presence == FeatureSet.LEGACY_REQUIRED
 
 
 def _with_nested(messages: Iterable[DescriptorProto]) -> Iterator[DescriptorProto]:

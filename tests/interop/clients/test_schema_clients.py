@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import base64
 import json
+import random
 import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -18,6 +20,9 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.api.quota_pb2 import MetricRule
 
+import avro_schemas
+from barnabas.registry import records
+from barnabas.registry.formats import avro
 from barnabas.testing import embedded, schema_registry
 
 
@@ -36,6 +41,38 @@ def answers(language: str, *command: str) -> dict[str, Any]:
     assert done.returncode == 0, done.stderr
     found: dict[str, Any] = json.loads(done.stdout)
     return found
+
+
+def valid_avro(text: str) -> avro.AvroSchema | None:
+    try:
+        found = avro.parse(records.Schema(text), {}, False)
+    except ValueError:
+        return None
+    return None if found.traits.flaw or found.traits.strict_flaw else found
+
+
+def test_avro_is_judged_as_java_judges_it(tmp_path: Path) -> None:
+    """What is valid, which text is stored, and what is compatible."""
+    rng, pairs = random.Random(1), []
+    for _ in range(4000):
+        first = avro_schemas.schema(rng)
+        one, other = (avro_schemas.text(rng, each) for each in (first, avro_schemas.changed(rng, first)))
+        pairs += [(one, other), (other, one)]
+    (tmp_path / "pairs").write_text(json.dumps(pairs))
+    verdicts = answers("java", *JAVA[:-1], "AvroJudge", str(tmp_path / "pairs"))["verdicts"]
+    wrong = []
+    for pair, java in zip(pairs, verdicts, strict=True):
+        reader, writer = map(valid_avro, pair)
+        ours: dict[str, Any] = {} if reader is None else {"text": reader.schema.text.replace('".A"', '"A"')}
+        if "text" in java:  # Java's text loses the dot of an alias without a namespace
+            java["text"] = java["text"].replace('".A"', '"A"')
+        if reader is not None and writer is not None and "reads" in java:
+            ours["reads"] = not reader.cannot_read(writer, ("new", "old"))
+        if ours != {name: each for name, each in java.items() if name != "error"}:
+            wrong.append((pair, ours, java))
+    assert sorted(wrong, key=lambda each: len(each[0][0]))[:5] == []
+    for outcome in (None, True, False):
+        assert sum(each.get("reads") is outcome for each in verdicts) > 200
 
 
 def test_confluents_client_for_java(url: str) -> None:

@@ -95,13 +95,13 @@ async def test_a_schema_is_looked_up_once(
         async with Producer(cluster, value_serializer=serializer) as producer, trio.open_nursery() as nursery:
             for _ in range(20):
                 nursery.start_soon(producer.send, "orders", Order("tea"))
-        assert counting.lines == ["POST /subjects/orders-value/versions"]
+        assert counting.lines == ["POST /subjects/orders-value/versions", "GET /schemas/ids/1"]
         deserializer = SchemaDeserializer(registry, Order)
         for _ in range(2):
             async with Consumer(cluster, value_deserializer=deserializer) as consumer:
                 await consumer.assign({("orders", 0): 0}, stop_at_end=True)
                 assert len([record async for record in consumer]) == 20
-        assert counting.lines[1:] == ["GET /schemas/ids/1"]
+        assert counting.lines[2:] == ["GET /schemas/ids/1"]
 
 
 @pytest.mark.parametrize(("most", "wait"), [(None, None), (7, 0.0), (100, 1.0)])

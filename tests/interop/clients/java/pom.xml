@@ -18,6 +18,12 @@
       <version>2.13.2</version>
     </dependency>
     <dependency>
+      <!-- The judge of Avro schemas. 1.12.2 refuses {"type": NAME}, which the registry accepts and stores as NAME. -->
+      <groupId>org.apache.avro</groupId>
+      <artifactId>avro</artifactId>
+      <version>1.12.1</version>
+    </dependency>
+    <dependency>
       <!-- It has Confluent's client of schema registries, which is not in Maven Central by itself. -->
       <groupId>org.apache.flink</groupId>
       <artifactId>flink-sql-avro-confluent-registry</artifactId>
