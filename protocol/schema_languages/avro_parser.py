@@ -124,7 +124,7 @@ class _Parser:
 
     def _named(self, raw: dict[str, Any], kind: str, namespace: str) -> AvroType:
         own = raw.get("namespace")
-        name = full_name(_text(raw, "name", f"the {kind}"), own if isinstance(own, str) else namespace)
+        name = full_name(self._name(raw, f"the {kind}"), own if isinstance(own, str) else namespace)
         for part in name.split("."):
             self._check_name(part, f"the name {name!r}")
         if name in PRIMITIVES:
@@ -153,7 +153,7 @@ class _Parser:
             del self._open[record.name]
 
     def _field(self, raw: Any, record: AvroType) -> AvroField:
-        name = _text(raw, "name", f"a field of {record.name}")
+        name = self._name(raw, f"a field of {record.name}")
         self._check_name(name, f"the field name {name!r}")
         type = self._type(_required(raw, "type", f"the field {name!r}"), namespace_of(record.name))
         order = str(raw.get("order", _ORDERS[0])).lower()
@@ -191,6 +191,12 @@ class _Parser:
         if type(size) is not int or not 0 <= size < 2**31 - 8:
             self.flaws.append(f"{_shown(size)} is not a valid size for {fixed.name}")
         fixed.size = int(size) if isinstance(size, int) or str(size).isdecimal() else 0
+
+    def _name(self, raw: Any, owner: str) -> str:
+        found = _required(raw, "name", owner)
+        if not isinstance(found, str):
+            self.flaws.append(f"the name of {owner} must be a string, not {_shown(found)}")
+        return str(found)
 
     def _list(self, raw: dict[str, Any], key: str, owner: AvroType) -> list[Any]:
         found = _required(raw, key, owner.name)
@@ -244,13 +250,6 @@ def _required(raw: Any, key: str, owner: str) -> Any:
     if key not in raw:
         raise ValueError(f"{key!r} is missing in {owner}")
     return raw[key]
-
-
-def _text(raw: Any, key: str, owner: str) -> str:
-    found = _required(raw, key, owner)
-    if not isinstance(found, str):
-        raise ValueError(f"the {key} of {owner} must be a string, not {_shown(found)}")
-    return found
 
 
 def _doc(raw: dict[str, Any]) -> str | None:

@@ -18,9 +18,12 @@ from barnabas.protocol.schema_languages.avro_types import KINDS, AvroField, Avro
 _LOGICAL: Final = ("logicalType", "precision", "scale")
 
 
-def avro_text(type: AvroType, known: Collection[str] = (), *, normalize: bool = False) -> str:
-    """`known`: the full names of types that other schemas define."""
-    raw = _Writer(set(known), normalize).write(type, "")
+def avro_text(type: AvroType, known: Collection[str] = (), *, sorts: bool = False, normalize: bool = False) -> str:
+    """`known`: the full names of types that other schemas define.
+
+    `sorts`: sort the attributes that have no fixed place. `normalize`: also even out aliases, defaults and empty docs.
+    """
+    raw = _Writer(set(known), normalize, sorts=sorts or normalize).write(type, "")
     return json.dumps(raw, ensure_ascii=False, separators=(",", ":"))
 
 
@@ -33,8 +36,9 @@ def essence(type: AvroType, *, normalize: bool = False, notes: bool = True) -> s
 
 
 class _Writer:
-    def __init__(self, known: set[str], normalize: bool) -> None:
+    def __init__(self, known: set[str], normalize: bool, *, sorts: bool = False) -> None:
         self._known: Final = known
+        self._sorts: Final = sorts
         self._normalize: Final = normalize
 
     def write(self, type: AvroType, namespace: str) -> Any:
@@ -82,7 +86,7 @@ class _Writer:
 
     def _properties(self, owner: AvroType | AvroField) -> dict[str, Any]:
         names = list(owner.properties)
-        if self._normalize:
+        if self._sorts:
             names.sort(key=lambda name: (name not in _LOGICAL, name))
         return {name: self._value(owner.properties[name]) for name in names}
 

@@ -37,6 +37,7 @@ def parse(schema: Schema, references: Mapping[str, str], normalize: bool) -> Avr
         normal if normalize else _identity(type, normalize=False),
         normal,
         _former_identity(schema.text, references) if '"__' in schema.text else None,
+        other_texts=(avro_text(type, imported, sorts=True),) if normalize else (),
         flaw=next(iter(flaws), None),
         strict_flaw=next(iter(strict_flaws), None),
     )

@@ -243,10 +243,20 @@ async def test_valid_json_schemas(schema, is_valid):
             " map<int32, M> m = 1; M n = 2 [features.message_encoding = DELIMITED]; }",
             ['edition = "2023";', "option features.field_presence = IMPLICIT;", "reserved old;", "= DELIMITED]"],
         ),
+        (
+            'option features = { field_presence: IMPLICIT }; message M { reserved "a"; optional bool optional = 1; }',
+            ['edition = "2023";', "reserved a;", "  bool optional = 1;"],
+        ),
+        (
+            PROTO3 + 'option (confluent.file_meta).params = [{ key: "a", value: "," }, { key: "b", value: "]" }];'
+            ' message M { bool a = 1 [deprecated = true, (confluent.field_meta).tags = ["A", /* , */ "B"]]; }',
+            ['[{ key: "a", value: "," }, { key: "b", value: "]" }]', '{ tags: ["A", "B"] }'],
+        ),
         ('edition = "2024"; local message M {} export enum E { E_A = 0; }', ["local message M", "export enum E"]),
         (
-            'syntax = "proto3"; package io.confluent.x; message M { confluent.type.Decimal d = 1 [(confluent.field_meta)'
-            ' = { params: [{ key: "a", value: "b" }], tags: "PII" }]; google.type.Money m = 2; }',
+            'syntax = "proto3"; package io.confluent.x; message M { confluent.type.Decimal d = 1'
+            ' [(confluent.field_meta) = { params: [{ key: "a", value: "b" }], tags: "PII" }];'
+            " google.type.Money m = 2; }",
             ['[(confluent.field_meta) = { params: [{ key: "a", value: "b" }], tags: ["PII"] }]', "money.proto"],
         ),
         (PROTO3 + 'import "google/type/datetime.proto"; ' * 2 + "// option map_entry = true;", ["datetime.proto"]),
