@@ -10,6 +10,7 @@ from typing import Annotated, Any, Final
 
 import typer
 
+from barnabas.cli.confirmation import Yes
 from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.fitting import say
 from barnabas.cli.log_values import readable
@@ -83,7 +84,7 @@ def backup(path: MetadataPath, file: Annotated[Path, typer.Argument(metavar="FIL
 def restore(
     file: Annotated[Path, typer.Argument(metavar="FILE", show_default=False)],
     config: Annotated[Path, typer.Option(metavar="FILE", help="The controller's properties file.")],
-    yes: Annotated[bool, typer.Option("--yes", help="Do not ask.")] = False,
+    yes: Yes = False,
 ) -> None:
     """Put a backup into the directory of a controller. Stop all controllers first, and restore each of them.
 

@@ -69,6 +69,8 @@ class Target:
     partition: int | None
     blank_lines: bool = True
     """Whether empty lines are records too."""
+    one_by_one: bool = False
+    """Whether a record must be acknowledged before the next is sent."""
 
 
 @app.command()
@@ -188,6 +190,8 @@ async def write_lines(producer: Producer, target: Target, progress: Progress) ->
                 except (BadLine, SerializationError) as error:
                     bad = CommandError(f"line {number}: {error}; the lines before it are written")
                     break
+                if target.one_by_one:
+                    await receipts.pop().wait()
             for receipt in receipts:
                 if receipt.ended:  # saves a turn of the event loop for each record
                     receipt.result()

@@ -10,8 +10,9 @@ from itertools import product
 from typing import Final
 
 from barnabas.cli.acl_choice import OF_CONSUMER, OF_PRODUCER, principal_of
-from barnabas.cli.failures import UsageError
-from barnabas.cli.kafka_tools.options import Options, access_of, all_good
+from barnabas.cli.failures import CommandError, UsageError
+from barnabas.cli.kafka_tools.connection import access_of
+from barnabas.cli.kafka_tools.options import Options, all_good
 from barnabas.cli.session import with_admin
 from barnabas.client import Acl, AclFilter, AclOperation, AclPattern, AclPermission, AclResource
 from barnabas.client.admin import Admin
@@ -60,15 +61,18 @@ class Entry:
 def acls(arguments: Sequence[str]) -> None:
     """The program."""
     options = Options("kafka-acls", "Add, list and remove ACLs.")
-    options.connecting()
+    options.connecting(controllers=["--bootstrap-controller"])
     options.actions("--add", "--list", "--remove")
     for name in _RESOURCES:
         options.lists(f"--{name.replace('_', '-')}")
     for name in ("--operation", "--allow-principal", "--deny-principal", "--allow-host", "--deny-host", "--principal"):
         options.lists(name)
-    options.flags("--cluster", "--idempotent", "--producer", "--consumer", "--force")
+    # Many scripts write `--cluster kafka-cluster`. Kafka's program skips the name, because there is only one cluster.
+    options.add_argument("--cluster", nargs="?", const=CLUSTER_NAME, metavar=CLUSTER_NAME)
+    options.flags("--idempotent", "--producer", "--consumer", "--force")
     options.add_argument("--resource-pattern-type", type=str.lower, choices=_PATTERNS, default="literal")
-    found = options.parse_args(arguments)
+    options.only_for("add remove", "--operation", "--allow-host", "--deny-host")
+    found = options.read(arguments)
     _check(found)
     work = {"add": _add, "list": _list, "remove": _remove}
     with_admin(access_of(found), partial(work[found.action], found))
@@ -85,6 +89,14 @@ def _check(found: Namespace) -> None:
         raise UsageError("--consumer needs --topic and --group")
     if found.idempotent and not found.producer:
         raise UsageError("--idempotent needs --producer")
+    if found.transactional_id and found.consumer and not found.producer:
+        raise UsageError("--consumer has no permissions on a --transactional-id")
+    if (found.allow_host or of_role) and not found.allow_principal:
+        raise UsageError("--allow-host, --producer and --consumer need --allow-principal")
+    if found.deny_host and not found.deny_principal:
+        raise UsageError("--deny-host needs --deny-principal")
+    if found.operation and not (found.allow_principal or found.deny_principal):
+        raise UsageError("--operation needs --allow-principal or --deny-principal")
     if found.principal and found.action != "list":
         raise UsageError("--principal needs --list")
     if found.action == "list" and (of_role or found.allow_principal or found.deny_principal):
@@ -170,7 +182,9 @@ async def _remove(found: Namespace, admin: Admin) -> None:
 
 def _confirmed(question: str) -> bool:
     print(question, flush=True)
-    return sys.stdin.readline().strip().lower() == "y"
+    if not (answer := sys.stdin.readline()):
+        raise CommandError("there was no answer; --force removes ACLs without asking")
+    return answer.strip().lower() == "y"
 
 
 async def _list(found: Namespace, admin: Admin) -> None:

@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import json
 import re
+import sys
 from argparse import Namespace
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
 
 from barnabas.cli.failures import CommandError, UsageError
-from barnabas.cli.kafka_tools.options import Options, access_of, good, topic_pattern
+from barnabas.cli.kafka_tools.connection import access_of
+from barnabas.cli.kafka_tools.options import Options, good
+from barnabas.cli.kafka_tools.patterns import topic_pattern
 from barnabas.cli.session import with_admin
 from barnabas.client.admin import Admin
 from barnabas.client.admin_types import BrokerDisks
-from barnabas.client.offsets import OffsetSpec, Place
+from barnabas.client.metadata import Node
+from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 
@@ -25,25 +29,35 @@ _POINTS: Mapping[str, OffsetSpec] = {
     "-1": "latest",
     "-2": "earliest",
     "-3": "max_timestamp",
+    # Barnabas keeps all records on its own disks.
+    "earliest-local": "earliest",
+    "-4": "earliest",
 }
+_PARTITIONS = re.compile(r"([^:,]*)(?::(?:(\d*)|(\d*)-(\d*)))?")
+"""A topic pattern, and a partition or a range of them that excludes its end."""
 
 
 def broker_api_versions(arguments: Sequence[str]) -> None:
     """`kafka-broker-api-versions`. Many scripts call it to find out whether a broker answers."""
     options = Options("kafka-broker-api-versions", "Show which versions of each API the brokers serve.")
     options.connecting()
-    with_admin(access_of(options.parse_args(arguments)), _api_versions)
+    with_admin(access_of(options.read(arguments)), show_api_versions)
 
 
-async def _api_versions(admin: Admin) -> None:
-    request = ApiVersionsRequest(client_software_name="barnabas", client_software_version="1")
+async def show_api_versions(admin: Admin) -> None:
+    """Print the APIs of each live broker."""
     for broker in (await admin.describe_cluster()).brokers:
-        if broker.fenced:
-            continue
-        answer = await admin.cluster.ask(request, ApiVersionsResponse, broker=broker.node.id)
-        apis = sorted((api.api_key, api.min_version, api.max_version) for api in answer.api_keys)
-        node = f"{broker.node.host}:{broker.node.port} (id: {broker.node.id} rack: {broker.node.rack or 'null'}"
-        print(f"{node} isFenced: false) -> (", ",\n".join(f"\t{_api(*api)}" for api in apis), ")", sep="\n")
+        if not broker.fenced:
+            await print_api_versions(admin, broker.node, broker.node.id)
+
+
+async def print_api_versions(admin: Admin, node: Node, broker: int | None) -> None:
+    """Print the APIs of a node: of `broker`, or of the node at the bootstrap address."""
+    request = ApiVersionsRequest(client_software_name="barnabas", client_software_version="1")
+    answer = await admin.cluster.ask(request, ApiVersionsResponse, broker=broker)
+    apis = sorted((api.api_key, api.min_version, api.max_version) for api in answer.api_keys)
+    title = f"{node.host}:{node.port} (id: {node.id} rack: {node.rack or 'null'} isFenced: false) -> ("
+    print(title, ",\n".join(f"\t{_api(*api)}" for api in apis), ")", sep="\n")
 
 
 def _api(key: int, lowest: int, highest: int) -> str:
@@ -56,36 +70,51 @@ def get_offsets(arguments: Sequence[str]) -> None:
     """`kafka-get-offsets`."""
     options = Options("kafka-get-offsets", "Show the ends of partitions, or other points in them.")
     options.connecting(servers=["--broker-list"])
-    options.values("--topic", "--partitions")
+    options.values("--topic", "--partitions", "--topic-partitions")
     options.add_argument("--time", default="latest", metavar="latest|earliest|max-timestamp|MS")
     options.flags("--exclude-internal-topics")
-    found = options.parse_args(arguments)
+    found = options.read(arguments)
     if found.time not in _POINTS and not found.time.isdecimal():
         raise UsageError(
             f"--time {found.time!r} is neither latest, earliest, max-timestamp nor milliseconds since 1970"
         )
-    if not re.fullmatch(r"(\d+(,\d+)*)?", found.partitions or ""):
-        raise UsageError(f"--partitions {found.partitions!r} is not a list of numbers such as 0,2")
-    with_admin(access_of(found), partial(_offsets, found))
+    options.at_most_one("--topic-partitions", "--topic")
+    options.at_most_one("--topic-partitions", "--partitions")
+    with_admin(access_of(found), partial(_offsets, found, list(_wanted(found))))
 
 
-async def _offsets(found: Namespace, admin: Admin) -> None:
-    wanted = {int(part) for part in (found.partitions or "").split(",") if part}
-    pattern = topic_pattern(found.topic)
+def _wanted(found: Namespace) -> Iterator[tuple[re.Pattern[str], Container[int]]]:
+    """Patterns of topics, each with its partitions."""
+    if found.topic_partitions is None:
+        numbers = [part.strip() for part in (found.partitions or "").split(",") if part.strip()]
+        if not all(part.isdecimal() for part in numbers):
+            raise UsageError(f"--partitions {found.partitions!r} is not a list of numbers such as 0,2")
+        yield topic_pattern(found.topic), set(map(int, numbers)) or range(sys.maxsize)
+        return
+    for rule in found.topic_partitions.split(","):
+        if (parts := _PARTITIONS.fullmatch(rule)) is None:
+            raise UsageError(f"--topic-partitions {rule!r} is not a pattern such as orders:0 or orders:2-5")
+        topic, one, first, end = parts.groups()
+        between = range(int(first or 0), int(end or sys.maxsize))
+        yield topic_pattern(topic or None, "--topic-partitions"), [int(one)] if one else between
+
+
+async def _offsets(found: Namespace, wanted: Sequence[tuple[re.Pattern[str], Container[int]]], admin: Admin) -> None:
     places: list[Place] = [
         (topic.name, index)
         for topic in await admin.list_topics()
-        if pattern.fullmatch(topic.name) and not (found.exclude_internal_topics and topic.internal)
+        if not (found.exclude_internal_topics and topic.internal)
         for index in topic.partitions
-        if not wanted or index in wanted
+        if any(pattern.fullmatch(topic.name) and index in numbers for pattern, numbers in wanted)
     ]
     if not places:
         raise CommandError("Could not match any topic-partitions with the specified filters")
     point = _POINTS[found.time] if found.time in _POINTS else int(found.time)
-    offsets = good(await admin.list_offsets(dict.fromkeys(places, point)))
+    offsets = await admin.list_offsets(dict.fromkeys(places, point))
     for (topic, index), at in sorted(offsets.items()):
-        if at.offset >= 0:
+        if isinstance(at, ListedOffset) and at.offset >= 0:
             print(f"{topic}:{index}:{at.offset}")
+    good(offsets)
 
 
 def log_dirs(arguments: Sequence[str]) -> None:
@@ -95,13 +124,13 @@ def log_dirs(arguments: Sequence[str]) -> None:
     options.add_argument("--describe", action="store_true", required=True)
     options.add_argument("--broker-list", default="", metavar="ID,...")
     options.add_argument("--topic-list", default="", metavar="TOPIC,...")
-    with_admin(access_of(found := options.parse_args(arguments)), partial(_log_dirs, found))
+    with_admin(access_of(found := options.read(arguments)), partial(_log_dirs, found))
 
 
 async def _log_dirs(found: Namespace, admin: Admin) -> None:
-    topics = {name for name in found.topic_list.split(",") if name}
+    topics = {name.strip() for name in found.topic_list.split(",") if name}
     known = [broker.node.id for broker in (await admin.describe_cluster()).brokers if not broker.fenced]
-    wanted = found.broker_list.split(",") if found.broker_list else [*map(str, known)]
+    wanted = found.broker_list.replace(" ", "").split(",") if found.broker_list else [*map(str, known)]
     if unknown := [each for each in wanted if each not in map(str, known)]:
         raise CommandError(f"there is no live broker {unknown[0]}; there are {', '.join(map(str, known))}")
     described = good(await admin.describe_log_dirs(map(int, wanted)))

@@ -7,7 +7,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 
 from barnabas.cli.failures import CommandError, UsageError
-from barnabas.cli.kafka_tools.options import Options, access_of, good, topic_pattern
+from barnabas.cli.kafka_tools.connection import access_of
+from barnabas.cli.kafka_tools.options import Options, good
+from barnabas.cli.kafka_tools.patterns import topic_pattern
 from barnabas.cli.options import parse_assignment, parse_pairs
 from barnabas.cli.session import with_admin
 from barnabas.client.admin import TOPIC, Admin, ConfigValue, NewTopic, TopicDescription
@@ -17,6 +19,7 @@ from barnabas.client.metadata import NO_LEADER
 from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
 
+_NO_ID = "A" * 22
 _FILTERS = (
     "--under-replicated-partitions",
     "--unavailable-partitions",
@@ -30,11 +33,25 @@ def topics(arguments: Sequence[str]) -> None:
     options = Options("kafka-topics", "Create, list, describe, grow and delete topics.")
     options.connecting()
     options.actions("--list", "--describe", "--create", "--alter", "--delete")
-    options.values("--topic", "--replica-assignment")
-    options.numbers("--partitions", "--replication-factor")
+    options.values("--topic", "--topic-id", "--replica-assignment")
+    options.numbers("--partitions", "--replication-factor", "--partition-size-limit-per-response")
     options.lists("--config")
     options.flags("--if-exists", "--if-not-exists", "--exclude-internal", "--topics-with-overrides", *_FILTERS)
-    found = options.parse_args(arguments)
+    options.set_defaults(partition_size_limit_per_response=2000)
+    options.refuse("kafka-configs changes the settings of a topic", "--delete-config")
+    options.only_for("create", "--config", "--replication-factor", "--if-not-exists")
+    options.only_for("create alter", "--partitions", "--replica-assignment")
+    options.only_for("describe", "--topic-id", "--partition-size-limit-per-response", "--topics-with-overrides")
+    options.only_for("describe", *_FILTERS)
+    options.only_for("alter delete describe", "--if-exists")
+    options.only_for("list describe alter delete", "--exclude-internal")
+    found = options.read(arguments)
+    for name in _FILTERS:
+        options.at_most_one("--topics-with-overrides", name)
+    for name in ("--partitions", "--replication-factor") if found.action == "create" else ():
+        options.at_most_one("--replica-assignment", name)
+    if found.partition_size_limit_per_response < 1:
+        options.error("--partition-size-limit-per-response must be positive")
     if found.topic is None and found.action in ("create", "alter", "delete"):
         raise UsageError(f"--{found.action} needs --topic")
     work = {"list": _list, "describe": _describe, "create": _create, "alter": _alter, "delete": _delete}
@@ -43,11 +60,15 @@ def topics(arguments: Sequence[str]) -> None:
 
 async def _names(found: Namespace, admin: Admin) -> list[str]:
     """The topics that `--topic` matches. Raises CommandError if it matches no topic."""
-    pattern = topic_pattern(found.topic)
-    known = [topic.name for topic in await admin.list_topics() if not (found.exclude_internal and topic.internal)]
-    names = sorted(filter(pattern.fullmatch, known))
-    if not names and found.topic is not None and not found.if_exists and found.action != "list":
-        raise CommandError(f"Topic '{found.topic}' does not exist as expected")
+    known = [topic for topic in await admin.list_topics() if not (found.exclude_internal and topic.internal)]
+    if found.topic_id not in (None, _NO_ID):
+        names = [topic.name for topic in known if topic.topic_id == found.topic_id]
+        missing = f"TopicId '{found.topic_id}'"
+    else:
+        names = sorted(filter(topic_pattern(found.topic).fullmatch, (topic.name for topic in known)))
+        missing = "" if found.topic is None else f"Topic '{found.topic}'"
+    if not names and missing and not found.if_exists and found.action != "list":
+        raise CommandError(f"{missing} does not exist as expected")
     return names
 
 
@@ -71,10 +92,15 @@ async def _create(found: Namespace, admin: Admin) -> None:
 
 
 async def _alter(found: Namespace, admin: Admin) -> None:
-    if found.partitions is None or found.config or found.replica_assignment:
-        raise UsageError("--alter needs --partitions and nothing else; kafka-configs changes settings")
+    """As in Kafka's program, --replica-assignment lists all partitions, and only the new ones count."""
+    if found.partitions is None:
+        raise UsageError("--alter needs --partitions")
     total: int = found.partitions
-    good(await admin.create_partitions(dict.fromkeys(await _names(found, admin), total)))
+    names, assignments = await _names(found, admin), None
+    if every := parse_assignment(found.replica_assignment):
+        described = good(await admin.describe_topics(names))
+        assignments = {name: every[len(topic.partitions) :] for name, topic in described.items()}
+    good(await admin.create_partitions(dict.fromkeys(names, total), assignments=assignments))
 
 
 async def _delete(found: Namespace, admin: Admin) -> None:
@@ -86,7 +112,7 @@ async def _describe(found: Namespace, admin: Admin) -> None:
         return
     described = good(await admin.describe_topics(names))
     configs = good(await admin.describe_configs(TOPIC, names))
-    partitions = good(await admin.describe_topic_partitions(names))
+    partitions = good(await admin.describe_topic_partitions(names, page=found.partition_size_limit_per_response))
     moving = await admin.list_partition_reassignments()
     live = {broker.node.id for broker in (await admin.describe_cluster()).brokers if not broker.fenced}
     chosen = [name for name in _FILTERS if getattr(found, name.removeprefix("--").replace("-", "_"))]

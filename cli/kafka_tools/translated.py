@@ -1,72 +1,62 @@
-"""The programs that translate to `barnabas` commands: the producer, storage, server start, and reassignments."""
+"""The programs that translate to `barnabas` commands: storage, server start, and reassignments."""
 
 from __future__ import annotations
 
 import os
 from argparse import Namespace
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 
-from barnabas.cli.failures import UsageError
-from barnabas.cli.kafka_tools.options import Options, access_words, option_words
-from barnabas.cli.options import parse_pairs
-
-_ACKS = {"-1": "all"}
-
-
-def console_producer(arguments: Sequence[str]) -> list[str]:
-    """`kafka-console-producer`."""
-    options = Options("kafka-console-producer", "Write each line of standard input as a record.")
-    options.connecting(servers=["--broker-list"], config=["--producer.config"])
-    options.add_argument("--topic", required=True, metavar="TOPIC")
-    options.lists("--reader-property", "--property")
-    options.lists("--command-property", "--producer-property")
-    options.add_argument("--compression-codec", nargs="?", const="gzip", metavar="CODEC")
-    options.values("--request-required-acks")
-    options.flags("--sync")
-    options.ignored("--batch-size", "--timeout", "--max-block-ms", "--max-memory-bytes", "--max-partition-memory-bytes")
-    options.ignored("--message-send-max-retries", "--metadata-expiry-ms", "--request-timeout-ms", "--retry-backoff-ms")
-    options.ignored("--socket-buffer-size")
-    found = options.parse_args(arguments)
-    client = parse_pairs(found.command_property, "--command-property")
-    if secret := [name for name in client if name.startswith(("security.", "sasl.", "ssl."))]:
-        raise UsageError(f"{secret[0]} must be in the file of --command-config")
-    acks = found.request_required_acks or client.get("acks") or "all"
-    codec = found.compression_codec or client.get("compression.type") or "none"
-    reading = _reading(parse_pairs(found.reader_property, "--reader-property"))
-    return [
-        *("produce", found.topic, f"--acks={_ACKS.get(acks, acks)}", f"--compression={codec}"),
-        *reading,
-        *access_words(found),
-    ]
+from barnabas.cli.failures import CommandError, UsageError
+from barnabas.cli.kafka_tools.connection import access_words
+from barnabas.cli.kafka_tools.options import Options, option_words
 
 
-def _reading(properties: dict[str, str]) -> Iterator[str]:
-    """The options that say how lines become records."""
-    separator = properties.pop("key.separator", "\t")
-    if properties.pop("parse.key", "false").lower() == "true":
-        yield f"--key-separator={separator}"
-    if (null := properties.pop("null.marker", None)) is not None:
-        yield f"--null={null}"
-    if unknown := [name for name, value in properties.items() if value.lower() != "false"]:
-        raise UsageError(f"--reader-property {unknown[0]} does not work here; `barnabas produce` has headers")
-
-
-def storage(arguments: Sequence[str]) -> list[str]:
+def storage(arguments: Sequence[str]) -> list[str] | None:
     """`kafka-storage`."""
     options = Options("kafka-storage", "Format the directories of a node, or generate a cluster id.")
-    options.add_argument("action", choices=("format", "random-uuid"))
+    options.add_argument("action", choices=("format", "info", "random-uuid"))
     options.add_argument("--config", "-c", metavar="FILE")
     options.add_argument("--cluster-id", "-t", metavar="ID")
     options.add_argument("--initial-controllers", "-I", metavar="ID@HOST:PORT:DIRECTORY-ID,...")
     options.add_argument("--standalone", "-s", action="store_true")
     options.add_argument("--no-initial-controllers", "-N", action="store_true")
     options.add_argument("--ignore-formatted", "-g", action="store_true")
-    found = options.parse_args(arguments)
+    options.lists("--add-scram", "-S")
+    advice = "a new cluster has the newest level of each feature"
+    options.refuse(advice, "--release-version", "-r", "--feature", "-f")
+    choices = ("--standalone", "--initial-controllers", "--no-initial-controllers", "--ignore-formatted", "--add-scram")
+    options.only_for("format", "--cluster-id", *choices)
+    options.only_for("format info", "--config")
+    found = options.read(arguments)
     if found.action == "random-uuid":
         return ["format", "--random-cluster-id"]
-    choices = ("--standalone", "--initial-controllers", "--no-initial-controllers", "--ignore-formatted")
+    if found.action == "info":
+        if found.config is None:
+            options.error("info needs --config")
+        _show_directories(Path(found.config))
+        return None
     overrides = [f"--override={setting}" for setting in _settings_of_the_container()]
     return ["format", *option_words(found, "--config", "--cluster-id", *choices), *overrides]
+
+
+def _show_directories(config: Path) -> None:
+    """Raises CommandError if a directory is not formatted. Scripts use that to decide whether to format."""
+    from barnabas.cli.metadata_backup import owner_of
+    from barnabas.protocol.types import uuid_text
+    from barnabas.server.log_dirs import log_directories
+    from barnabas.server.settings import Settings
+
+    settings = Settings.load(config, overrides=list(_settings_of_the_container()))
+    owners = {directory: owner_of(Path(directory)) for directory in log_directories(settings)}
+    if existing := [f"  {directory}" for directory in owners if Path(directory).is_dir()]:
+        print(f"Found log director{'y' if len(existing) == 1 else 'ies'}:", *existing, "", sep="\n")
+    if (owner := next(filter(None, owners.values()), None)) is not None:
+        ids = f"cluster.id={owner.cluster_id}, directory.id={uuid_text(owner.directory_id)}, node.id={owner.node_id}"
+        print(f"Found metadata: {{{ids}, version=1}}\n")
+    if problems := [f"  {directory} is not formatted." for directory, each in owners.items() if each is None]:
+        print(f"Found problem{'s' * (len(problems) > 1)}:", *problems, "", sep="\n")
+        raise CommandError("a directory is not formatted")
 
 
 def _settings_of_the_container() -> Iterator[str]:
@@ -84,7 +74,8 @@ def server_start(arguments: Sequence[str]) -> list[str]:
     options = Options("kafka-server-start", "Run a node in the foreground.")
     options.add_argument("config", metavar="FILE")
     options.lists("--override")
-    found = options.parse_args(arguments)
+    options.refuse("end the command with & to run the node in the background", "-daemon")
+    found = options.read(arguments)
     return ["server", f"--config={found.config}", *option_words(found, "--override")]
 
 
@@ -95,9 +86,19 @@ def reassign_partitions(arguments: Sequence[str]) -> list[str]:
     options.actions("--generate", "--execute", "--verify", "--cancel", "--list")
     options.values("--reassignment-json-file", "--topics-to-move-json-file", "--broker-list", "--throttle")
     options.flags("--additional", "--disallow-replication-factor-change", "--preserve-throttles")
-    options.ignored("--timeout")
-    found = options.parse_args(arguments)
-    return ["reassign", found.action, *_plan(found), *access_words(found)]
+    options.numbers("--timeout")
+    options.only_brokers()
+    options.refuse("plans always spread replicas over racks; edit the plan instead", "--disable-rack-aware")
+    advice = "set replica.alter.log.dirs.io.max.bytes.per.second with kafka-configs"
+    options.refuse(advice, "--replica-alter-log-dirs-throttle")
+    options.only_for("generate", "--topics-to-move-json-file", "--broker-list")
+    options.only_for("execute verify cancel", "--reassignment-json-file")
+    options.only_for("execute", "--throttle", "--additional", "--disallow-replication-factor-change")
+    options.only_for("verify cancel", "--preserve-throttles")
+    found = options.read(arguments)
+    timeout = [] if found.timeout is None else [f"--timeout={max(found.timeout / 1000, 1)}"]
+    unasked = ["--yes"] if found.action == "cancel" else []  # Kafka's program does not ask
+    return ["reassign", found.action, *_plan(found), *timeout, *unasked, *access_words(found)]
 
 
 def _plan(found: Namespace) -> list[str]:

@@ -12,8 +12,9 @@ RUN python3 -m venv /opt/barnabas \
     && /opt/barnabas/bin/pip uninstall -y pip
 
 FROM ${BASE}
+# Health checks that were written for Apache Kafka's image call nc and wget.
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends ca-certificates python3 \
+    && apt-get install -y --no-install-recommends ca-certificates netcat-openbsd python3 wget \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --uid 1000 --create-home --shell /bin/bash appuser \
     && mkdir -p /etc/confluent /etc/kafka/secrets /mnt/shared/config /var/lib/kafka/data \

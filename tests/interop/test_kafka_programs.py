@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -13,6 +14,7 @@ from barnabas.client.blocking import Consumer
 from barnabas.server.authorization import STANDARD
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
+from kafka_options import OPTIONS
 from kafka_tools import Tools
 from load import wait_for_isr
 
@@ -92,6 +94,9 @@ def test_the_same_lines_about_users(tools: Tools, guarded: Cluster, line: str) -
         "kafka-topics --describe --under-replicated-partitions",
         "kafka-configs --describe --entity-type brokers --entity-default",
         "kafka-get-offsets --topic spoken",
+        "kafka-get-offsets --topic-partitions spo.*:1-",
+        r"kafka-topics --list --topic '\p{Alpha}[a-z&&[^b]]+,other'",
+        "kafka-features describe",
         "kafka-get-offsets --topic spoken --time earliest --partitions 1",
     ],
 )
@@ -100,6 +105,34 @@ def test_the_same_lines(tools: Tools, two: Cluster, line: str) -> None:
     arguments = ["--bootstrap-server", two.bootstrap, *arguments]
     mine, theirs = (run(program, *arguments).splitlines() for run in (ours, tools.run))
     assert sorted(mine) == sorted(theirs), "Kafka's program has the topics in any order"
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "kafka-cluster cluster-id",
+        "kafka-cluster list-endpoints",
+        "kafka-consumer-groups --list --state --type",
+        "kafka-consumer-groups --describe --group listeners --verbose",
+        "kafka-consumer-groups --describe --group listeners --state",
+        "kafka-consumer-groups --describe --group listeners --members --verbose",
+        "kafka-consumer-groups --reset-offsets --group listeners --topic spoken --to-latest --dry-run",
+    ],
+)
+def test_the_same_cells(tools: Tools, two: Cluster, line: str) -> None:
+    program, *arguments = [*line.split(), "--bootstrap-server", two.bootstrap]
+    mine, theirs = (sorted(map(str.split, run(program, *arguments).splitlines())) for run in (ours, tools.run))
+    assert mine == theirs
+
+
+@pytest.mark.parametrize(
+    "program", sorted(OPTIONS.keys() - {"kafka-cluster", "kafka-features", "kafka-metadata-quorum", "kafka-storage"})
+)
+def test_the_list_of_options_is_complete(tools: Tools, program: str) -> None:
+    """The programs that are left out end the JVM after their help."""
+    ended = tools.end(program, "--help")
+    listed = set(re.findall(r"^--[\w.-]+", ended.out + ended.err, re.MULTILINE))
+    assert {name for name in listed if name.strip("-")} - {"--help", "--version"} == OPTIONS[program]
 
 
 def test_log_directories(tools: Tools, two: Cluster) -> None:

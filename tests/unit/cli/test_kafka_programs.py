@@ -12,10 +12,14 @@ from barnabas.cli.kafka_tools.acls import acls
 from barnabas.cli.kafka_tools.client_configs import java_text
 from barnabas.cli.kafka_tools.command import main
 from barnabas.cli.kafka_tools.configs import configs
-from barnabas.cli.kafka_tools.console_consumer import Printer
-from barnabas.cli.kafka_tools.consumer_groups import consumer_groups, table
-from barnabas.cli.kafka_tools.options import topic_pattern
-from barnabas.cli.kafka_tools.topics import Topic
+from barnabas.cli.kafka_tools.connection import addresses
+from barnabas.cli.kafka_tools.console_consumer import console_consumer
+from barnabas.cli.kafka_tools.console_producer import console_producer
+from barnabas.cli.kafka_tools.consumer_groups import consumer_groups
+from barnabas.cli.kafka_tools.formatter import Printer
+from barnabas.cli.kafka_tools.options import table
+from barnabas.cli.kafka_tools.patterns import topic_pattern
+from barnabas.cli.kafka_tools.topics import Topic, topics
 from barnabas.client.admin import ConfigValue, TopicDescription
 from barnabas.client.admin_types import OngoingReassignment, PartitionReplicas
 from barnabas.client.positions import ConsumerRecord
@@ -24,7 +28,9 @@ PROGRAMS = {
     "acls": acls,
     "groups": consumer_groups,
     "configs": configs,
-    "producer": translated.console_producer,
+    "producer": console_producer,
+    "consumer": console_consumer,
+    "topics": topics,
     "storage": translated.storage,
     "start": translated.server_start,
     "reassign": translated.reassign_partitions,
@@ -36,29 +42,6 @@ CLUSTER = "--bootstrap b:1"
 @pytest.mark.parametrize(
     ("program", "given", "meant"),
     [
-        ("groups", f"{AT} --delete --group g --group h", f"group delete g h {CLUSTER}"),
-        (
-            "groups",
-            f"{AT} --group g --topic t:0,1 --reset-offsets --shift-by -5 --execute",
-            f"group reset-offsets g --topic=t:0,1 --shift-by=-5 --execute {CLUSTER}",
-        ),
-        (
-            "configs",
-            f"{AT} --alter --entity-type topics --entity-name t --add-config a=1,b=[2,3] --delete-config c,d",
-            f"config alter topic t --set=a=1 --set=b=2,3 --delete=c --delete=d {CLUSTER}",
-        ),
-        (
-            "configs",
-            f"{AT} --alter --entity-type brokers --entity-default --add-config a=",
-            f"config alter broker default --set=a= {CLUSTER}",
-        ),
-        ("producer", "--broker-list b:1 --topic t --sync", f"produce t --acks=all --compression=none {CLUSTER}"),
-        (
-            "producer",
-            f"{AT} --topic t --property parse.key=true --property key.separator=: --producer-property acks=1"
-            " --compression-codec",
-            f"produce t --acks=1 --compression=gzip --key-separator=: {CLUSTER}",
-        ),
         ("storage", "random-uuid", "format --random-cluster-id"),
         (
             "storage",
@@ -76,6 +59,9 @@ CLUSTER = "--bootstrap b:1"
             f"{AT} --reassignment-json-file P --execute --throttle 1000 --additional",
             f"reassign execute P --throttle=1000 --additional {CLUSTER}",
         ),
+        ("reassign", f"{AT} --cancel --reassignment-json-file P", f"reassign cancel P --yes {CLUSTER}"),
+        ("storage", "format -t -ID -c FILE", "format --config=FILE --cluster-id=-ID --override=node.id=7"),
+        ("reassign", "-bootstrap-server=X://b:1 -list", f"reassign list {CLUSTER}"),
         ("reassign", f"{AT} --list", f"reassign list {CLUSTER}"),
     ],
 )
@@ -87,12 +73,31 @@ def test_other_words_for_barnabas(program: str, given: str, meant: str, monkeypa
 @pytest.mark.parametrize(
     ("program", "given", "complaint"),
     [
-        ("groups", f"{AT} --describe --group g --verbose", "--verbose"),
+        ("groups", f"{AT} --list --verbose", "--verbose"),
+        ("groups", f"{AT} --describe --group g --execute", "--execute"),
+        ("groups", f"{AT} --describe --group g --members --state", "--state"),
+        ("topics", f"{AT} --list --under-replicated-partitions", "list has no"),
+        ("topics", f"{AT} --delete --topic a --topic b", "twice"),
+        ("topics", f"{AT} --create --topic a --partitions 2 --replica-assignment 1", "cannot be used"),
+        ("consumer", f"{AT} --topic t --partition 0 --group g", "group"),
+        ("consumer", f"{AT} --include t --partition 0", "--include"),
+        ("consumer", f"{AT} --topic t --max-messages -2", "--max-messages"),
+        ("consumer", f"{AT} --topic t --formatter my.Formatter", "my.Formatter"),
+        ("consumer", f"{AT} --topic t --value-deserializer my.Avro", "my.Avro"),
+        ("consumer", f"{AT} --topic t --property print.key=yes", "print.key"),
+        ("consumer", f"{AT} --topic t --from-beginning --consumer-property auto.offset.reset=latest", "contradicts"),
+        ("acls", f"{AT} --remove --topic t --operation Read", "--allow-principal"),
+        ("acls", f"{AT} --remove --topic t --producer", "--allow-principal"),
+        ("configs", f"{AT} --describe --topic t --add-config a=1", "--add-config"),
+        ("configs", f"{AT} --describe --topic t --topic u", "only one"),
+        ("configs", f"{AT} --alter --user u", "--add-config"),
+        ("reassign", f"{AT} --generate --throttle 1", "--throttle"),
+        ("start", "-daemon FILE", "background"),
         ("groups", f"{AT} --describe", "--group"),
         ("groups", "--list", "--bootstrap-server"),
         ("configs", f"{AT} --alter --entity-type topics --add-config a=1", "name an entity"),
         ("configs", f"{AT} --alter --entity-type clients --add-config a=1", "name an entity"),
-        ("configs", f"{AT} --describe --entity-type topics", "name one"),
+        ("configs", f"{AT} --describe --entity-type topics --entity-default", "have defaults"),
         ("configs", f"{AT} --describe --user u --topic t", "a user and a client"),
         ("acls", f"{AT} --list --add --topic t", "--add"),
         ("acls", f"{AT} --add --topic t", "--allow-principal"),
@@ -104,9 +109,9 @@ def test_other_words_for_barnabas(program: str, given: str, meant: str, monkeypa
         ("acls", f"{AT} --add --deny-principal User:a --consumer --topic t --group g", "only allow"),
         ("acls", f"{AT} --remove --topic t --principal User:a", "--list"),
         ("configs", f"{AT} --alter --topic t --add-config a", "'a' is not name=value"),
-        ("producer", f"{AT} --topic t --property parse.headers=true", "parse.headers"),
-        ("producer", f"{AT} --topic t --producer-property ssl.key.password=x", "--command-config"),
-        ("storage", "format -c F -t I --add-scram x", "--add-scram"),
+        ("producer", f"{AT} --topic t --property parse.header=true", "parse.header"),
+        ("producer", f"{AT} --topic t --producer-property partitioner.class=x", "partitioner.class"),
+        ("storage", "random-uuid --standalone", "--standalone"),
         ("storage", "info", "info"),
         ("reassign", f"{AT} --execute", "--reassignment-json-file"),
     ],
@@ -114,6 +119,29 @@ def test_other_words_for_barnabas(program: str, given: str, meant: str, monkeypa
 def test_refused(program: str, given: str, complaint: str) -> None:
     with pytest.raises(UsageError, match=complaint):
         PROGRAMS[program](shlex.split(given))
+
+
+@pytest.mark.parametrize(
+    ("pattern", "matching"),
+    [
+        ("'a.b'", "a.b axb"),
+        ('"ab, a1"', "a1 ab"),
+        (r"\Qa.b\E", "a.b"),
+        (r"\p{Alpha}{2,3}", "ab axb"),
+        (r"a[\p{Digit}b]", "a1 ab"),
+        (r"a[a-z0-9&&[^b]]", "a1"),
+        (r"a[^\d]b?", "a.b ab axb"),
+        (r"(?<first>a)\P{Alpha}.*\z", "a.b a1"),
+        ("(?i)AB", "ab"),
+    ],
+)
+def test_patterns_as_java_reads_them(pattern: str, matching: str) -> None:
+    assert list(filter(topic_pattern(pattern).fullmatch, ["a.b", "a1", "ab", "axb"])) == matching.split()
+
+
+def test_addresses_as_java_reads_them() -> None:
+    given = ":1, SASL_SSL://k:2 my-listener://[::1]:3,PLAINTEXT://:4,::1:5,k"
+    assert addresses(given) == "localhost:1,k:2,[::1]:3,localhost:4,[::1]:5,k"
 
 
 def test_a_pattern_that_is_none() -> None:
@@ -171,9 +199,8 @@ def test_only_some_partitions(name: str, partitions: str) -> None:
 
 
 def test_the_table_of_lags() -> None:
-    head, row = table([["GROUP", "TOPIC", *"345678", "CLIENT-ID"], ["g", "a-long-topic-name", 0, 1, 2, 1, *[None] * 3]])
-    assert head.startswith("GROUP           TOPIC             3          4 ")
-    assert row.split() == ["g", "a-long-topic-name", "0", "1", "2", "1", "-", "-", "-"]
+    rows = [["GROUP", "TOPIC", "LAG"], ["g", "a-long-topic-name", None]]
+    assert table(rows, (7, 15, 15)) == ["GROUP   TOPIC             LAG", "g       a-long-topic-name -"]
 
 
 def test_records_as_kafka_prints_them() -> None:
