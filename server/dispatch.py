@@ -31,7 +31,7 @@ from barnabas.server.logging import get_logger
 from barnabas.server.metrics import ApiStatistics
 from barnabas.server.pipeline import Slot
 from barnabas.server.principal import Principal
-from barnabas.server.throttling import count_work, throttled
+from barnabas.server.throttling import count_arrival, count_work, throttled
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
@@ -298,6 +298,7 @@ class ApiTable:
         connection.open(request)
         if (quotas := connection.quotas) is not None and quotas.is_on:
             started = trio.current_time()
+            count_arrival(request, started)
             request.give_to(api)
             count_work(request, started)
         else:

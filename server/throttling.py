@@ -47,7 +47,6 @@ def throttled(request: Charged, message: ResponseMessage | None, parts: list[Par
     connection, key = request.connection, request.header.api_key
     if connection.quotas is None or _is_from_node(request):
         return parts
-    count_arrival(request, trio.current_time())
     pause = connection.quotas.pause_after(
         request.principal.name,
         request.header.client_id or "",

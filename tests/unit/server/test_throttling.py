@@ -79,6 +79,20 @@ async def test_a_producer_without_answers_waits_too(
     assert 10 < (await took(client, HEARTBEAT, 4))[0] < 10.5
 
 
+async def test_a_producer_cannot_send_more_while_its_answers_wait(
+    harness: ServerHarness, client: RawClient, autojump_clock: Clock
+) -> None:
+    arrived: list[float] = []
+    api = harness.table.find(ApiKey.PRODUCE)
+    assert api is not None
+    api.handler = lambda request: arrived.append(trio.current_time())
+    limit(harness, "producer_byte_rate", 1000)
+    for _ in range(3):
+        await client.send_request(produce(11_000, acks=-1), 12)
+    await trio.sleep(20)
+    assert [round(time - arrived[0]) for time in arrived] == [0, 1, 12]
+
+
 async def test_a_consumer_gets_what_was_read_and_then_waits(
     harness: ServerHarness, client: RawClient, autojump_clock: Clock
 ) -> None:
