@@ -18,7 +18,17 @@ from barnabas.broker.apis import features, serve, supported_features
 from barnabas.broker.assignment_sender import AssignmentSender
 from barnabas.broker.auto_topic_creation import AutoTopicCreation
 from barnabas.broker.background import EventLoopBackground
-from barnabas.broker.changeable_settings import BACKGROUND, is_backgrounds, is_cleaners, is_limit, is_listeners
+from barnabas.broker.changeable_settings import (
+    ASSIGNMENT_INTERVAL,
+    BACKGROUND,
+    PRODUCER_EXPIRATION,
+    VERIFICATION,
+    is_backgrounds,
+    is_cleaners,
+    is_limit,
+    is_listeners,
+    named,
+)
 from barnabas.broker.client_metrics.service import ClientMetrics
 from barnabas.broker.config import cleaner_config, fetch_limits, housekeeping_config, replica_config
 from barnabas.broker.config_view import ConfigView
@@ -54,6 +64,7 @@ from barnabas.broker.returned_directories import ReturnedDirectories
 from barnabas.broker.schema_checks import schema_checks
 from barnabas.broker.shards.coordinators import Coordinators
 from barnabas.broker.shards.kinds import group_kind
+from barnabas.broker.shards.settings import check_assignment_interval
 from barnabas.broker.shards.statistics import GroupStatistics
 from barnabas.broker.transactions import Transactions
 from barnabas.metadata.delta import MetadataDelta
@@ -225,6 +236,10 @@ class Assembly:
         changeable.add(is_listeners, self._prepare_listeners, self.server.try_listeners)
         changeable.add(is_cleaners, lambda changed: partial(self.cleaner.configure, cleaner_config(changed)))
         changeable.add(is_backgrounds, lambda changed: partial(self.background.configure, changed.int(BACKGROUND)))
+        expire_after, verify = self.housekeeping.expire_producers_after, self.transactions.verification.enable
+        changeable.add(named(PRODUCER_EXPIRATION), lambda new: partial(expire_after, new.int(PRODUCER_EXPIRATION)))
+        changeable.add(named(VERIFICATION), lambda new: partial(verify, new.bool(VERIFICATION)))
+        changeable.add(named(ASSIGNMENT_INTERVAL), check_assignment_interval)
 
     def _prepare_listeners(self, changed: Settings) -> Callable[[], None]:
         check_listeners(changed, "broker")

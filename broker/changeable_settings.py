@@ -82,8 +82,35 @@ _SECURITY: Final = frozenset(
 """As in Apache Kafka, these may change for all of a broker's listeners at once. Keys and stores need a prefix."""
 _LISTENERS: Final = LISTS_OF_LISTENERS | _SECURITY | {"listener.security.protocol.map"}
 
+PRODUCER_EXPIRATION: Final = "producer.id.expiration.ms"
+VERIFICATION: Final = "transaction.partition.verification.enable"
+ASSIGNMENT_INTERVAL: Final = "group.consumer.assignment.interval.ms"
+
+_OF_SHARE_GROUPS: Final = (
+    "errors.deadletterqueue.auto.create.topics.enable",
+    "errors.deadletterqueue.topic.name.prefix",
+    "group.share.assignment.interval.ms",
+    "share.coordinator.cached.buffer.max.bytes",
+)
+_OF_TIERED_STORAGE: Final = (
+    "follower.fetch.last.tiered.offset.enable",
+    "remote.fetch.max.wait.ms",
+    "remote.list.offsets.request.timeout.ms",
+    "remote.log.index.file.cache.total.size.bytes",
+    "remote.log.manager.copier.thread.pool.size",
+    "remote.log.manager.copy.max.bytes.per.second",
+    "remote.log.manager.expiration.thread.pool.size",
+    "remote.log.manager.fetch.max.bytes.per.second",
+    "remote.log.manager.follower.thread.pool.size",
+    "remote.log.reader.threads",
+)
 _OTHER_THREADS: Final = "Barnabas has no such threads: one serves all connections, and those for disks come and go"
 WITHOUT_EFFECT: Final = {
+    **dict.fromkeys(_OF_SHARE_GROUPS, "Barnabas has no share groups"),
+    "group.streams.assignment.interval.ms": "Barnabas has no streams groups",
+    **dict.fromkeys(_OF_TIERED_STORAGE, "Barnabas has no tiered storage"),
+    "group.coordinator.cached.buffer.max.bytes": "the group coordinator keeps no buffer between writes",
+    "metric.reporters": "Barnabas cannot load Java classes, and serves its metrics at /metrics",
     "log.cleaner.io.buffer.load.factor": "the cleaner's memory is set with log.cleaner.dedupe.buffer.size alone",
     "log.cleaner.io.buffer.size": "the cleaner's memory is set with log.cleaner.dedupe.buffer.size alone",
     "num.io.threads": _OTHER_THREADS,
@@ -94,7 +121,18 @@ WITHOUT_EFFECT: Final = {
 }
 """Apache Kafka can change these at runtime. Here a change has no effect, for the reasons given."""
 
-CHANGEABLE: Final = frozenset({*_LIMITS, *_CLEANER, BACKGROUND, *_LISTENERS, *WITHOUT_EFFECT})
+CHANGEABLE: Final = frozenset(
+    {
+        *_LIMITS,
+        *_CLEANER,
+        BACKGROUND,
+        PRODUCER_EXPIRATION,
+        VERIFICATION,
+        ASSIGNMENT_INTERVAL,
+        *_LISTENERS,
+        *WITHOUT_EFFECT,
+    }
+)
 
 
 def is_changeable(name: str) -> bool:
@@ -104,12 +142,19 @@ def is_changeable(name: str) -> bool:
 
 def _is_spare(name: str) -> bool:
     """Whether a listener's setting may have no effect yet, because it only works together with other settings."""
-    return ".ssl.truststore." in name or name.endswith((".num.network.threads", ".sasl.kerberos.service.name", *_OF_RENEWALS))
+    return ".ssl.truststore." in name or name.endswith(
+        (".num.network.threads", ".sasl.kerberos.service.name", *_OF_RENEWALS)
+    )
 
 
 def _may_be_provided(name: str) -> bool:
     """Whether a request may take this setting from a config provider. Addresses and user names become public."""
     return (name.startswith(OF_LISTENER) or name == "sasl.jaas.config") and not name.endswith(_MAKE_USER_NAMES)
+
+
+def named(name: str) -> Callable[[str], bool]:
+    """For a part that has only this setting."""
+    return lambda other: other == name
 
 
 def is_limit(name: str) -> bool:

@@ -7,6 +7,7 @@ moved, and whether its log directories are still there.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final
@@ -41,9 +42,13 @@ class LogHousekeeping:
 
     def __init__(self, manager: ReplicaManager, config: HousekeepingConfig) -> None:
         self._manager: Final = manager
-        self._config: Final = config
+        self._config = config
         self._written: dict[tuple[str, int], int] = {}
         self._writing = False
+
+    def expire_producers_after(self, milliseconds: int) -> None:
+        """`producer.id.expiration.ms` has changed."""
+        self._config = replace(self._config, producer_expiration_ms=milliseconds)
 
     def start(self) -> None:
         """Start the work, which the replica manager's timers repeat."""

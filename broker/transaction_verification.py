@@ -16,6 +16,7 @@ and the coordinator's next answer counts.
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from enum import Enum, auto
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
@@ -92,11 +93,15 @@ class TransactionVerification:
         wall_clock_ms: Callable[[], int],
     ) -> None:
         self._coordinators: Final = coordinators
-        self._config: Final = config
+        self._config = config
         self._timers: Final = timers
         self._clock: Final = clock
         self._wall_clock_ms: Final = wall_clock_ms
         self._waiting: dict[_Key, list[Then]] = {}
+
+    def enable(self, enabled: bool) -> None:
+        """`transaction.partition.verification.enable` has changed."""
+        self._config = replace(self._config, enabled=enabled)
 
     @property
     def waiting(self) -> int:

@@ -130,21 +130,21 @@ def _resources(kind: Kind, names: Iterable[str]) -> dict[str, str]:
 
 
 async def _check_names(admin: Admin, names: Sequence[str]) -> None:
-    """Raise UsageError for an unknown setting. Brokers accept any name, so a typo would silently do nothing."""
+    """Raise UsageError for an unknown setting, and warn of one without effect. Brokers accept any name, so a typo would
+    silently do nothing.
+    """
     brokers = [str(each.node.id) for each in (await admin.describe_cluster()).brokers if not each.fenced]
     described = (await admin.describe_configs(BROKER, brokers[:1])).values()
-    known = [value.name for values in described if not isinstance(values, BrokerError) for value in values]
-    if not known:
+    notes = {value.name: value.note for values in described if not isinstance(values, BrokerError) for value in values}
+    if not notes:
         return
+    known = {*notes, *RATES, *node_definitions()}  # brokers list some settings only once they are set
     for name in names:
-        if (
-            name not in known
-            and name not in RATES
-            and name not in node_definitions()
-            and not name.startswith(_OF_LISTENER)
-        ):
-            near = get_close_matches(name, [*known, *RATES], 1)
+        if name not in known and not name.startswith(_OF_LISTENER):
+            near = get_close_matches(name, known, 1)
             raise UsageError(f"brokers have no setting {name}" + (f"; did you mean {near[0]}?" if near else ""))
+        if (note := notes.get(name) or "").startswith("Has no effect"):
+            say(f"barnabas: warning: {name}: {note}", err=True)
 
 
 class Settings:

@@ -75,6 +75,8 @@ class ConfigValue:
     source: str
     read_only: bool
     sensitive: bool
+    note: str | None = field(default=None, compare=False)
+    """What the broker says about the value, for example that it has no effect."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -58,7 +58,14 @@ async def describe_configs(
         for result in response.results:
             name = result.resource_name
             described[name] = _error(result.error_code, _resource(kind, name), result.error_message) or [
-                ConfigValue(c.name, c.value, _SOURCES.get(c.config_source, "unknown"), c.read_only, c.is_sensitive)
+                ConfigValue(
+                    c.name,
+                    c.value,
+                    _SOURCES.get(c.config_source, "unknown"),
+                    c.read_only,
+                    c.is_sensitive,
+                    c.documentation,
+                )
                 for c in sorted(result.configs, key=lambda c: c.name)
             ]
     return described

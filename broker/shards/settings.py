@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from barnabas.replicated.groups.config import GroupConfig
@@ -35,6 +35,7 @@ def consumer_config(settings: Settings) -> ConsumerConfig:
         heartbeat_interval_ms=_bounded(settings, "heartbeat.interval.ms"),
         assignment_interval_ms=_bounded(settings, "assignment.interval.ms"),
         max_size=settings.int("group.consumer.max.size"),
+        broker_id=settings.int("node.id"),
         classic_max_size=settings.int("group.max.size"),
         assignors=tuple(settings.list("group.consumer.assignors")),
         migration_policy=settings.str("group.consumer.migration.policy").lower(),
@@ -43,6 +44,12 @@ def consumer_config(settings: Settings) -> ConsumerConfig:
     if mistakes:
         raise SettingsError(mistakes)
     return config
+
+
+def check_assignment_interval(settings: Settings) -> Callable[[], None]:
+    """Raises `SettingsError` if it is out of bounds. There is nothing to apply: groups read it from the metadata."""
+    consumer_config(settings)
+    return lambda: None
 
 
 def transaction_config(settings: Settings) -> TransactionConfig:

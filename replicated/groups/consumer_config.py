@@ -45,6 +45,14 @@ class ConsumerConfig:
     classic_max_size: int = 0x7FFFFFFF
     assignors: tuple[str, ...] = ASSIGNOR_NAMES
     migration_policy: str = "bidirectional"
+    broker_id: int = -1
+
+    def of_broker(self, *layers: Mapping[str, str]) -> ConsumerConfig:
+        """The configuration with the values that requests have set for brokers. The first layer takes precedence."""
+        for values in layers:
+            if (text := values.get("group.consumer.assignment.interval.ms")) is not None:
+                return replace(self, assignment_interval_ms=self.assignment_interval_ms.set_to(text))
+        return self
 
     def of_group(self, values: Mapping[str, str]) -> ConsumerConfig:
         """The configuration of one group, with its own settings."""

@@ -52,7 +52,9 @@ class ConsumerContext:
 
     def config_of(self, group_id: str) -> ConsumerConfig:
         """The configuration of one group."""
-        return self.config.of_group(self.image().configs.of(ResourceType.GROUP, group_id))
+        configs = self.image().configs
+        config = self.config.of_broker(configs.of_broker(self.config.broker_id), configs.of_all_brokers())
+        return config.of_group(configs.of(ResourceType.GROUP, group_id))
 
     def metadata_hash(self, topics: Iterable[str]) -> int:
         """The hash of the topics that the group's members subscribe to, as they are in the cluster now."""

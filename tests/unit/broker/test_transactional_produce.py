@@ -252,6 +252,13 @@ def test_without_verification_old_clients_are_trusted_and_new_ones_are_asked_for
     assert transactions.produce(b"a", index=1, version=12).waits
 
 
+def test_verification_can_be_turned_on_while_the_broker_runs(broker: BrokerHarness) -> None:
+    broker.create_topic()
+    transactions = Transactions(broker, enabled=False)
+    transactions.verification.enable(True)
+    assert transactions.produce(b"a", version=11).waits
+
+
 def test_the_records_of_two_producers_are_refused(transactions: Transactions) -> None:
     parts = (("t", 0, transactions.batch(b"a")), ("t", 1, transactions.batch(b"b", producer=8)))
     request = transactions.broker.produce(*parts, version=12, transactional_id="tx")

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from barnabas.metadata.records import ConfigRecord, ResourceType
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest
@@ -255,3 +256,16 @@ def test_a_heartbeat_without_news_looks_at_no_other_member(harness: ConsumerGrou
 
 
 # -- settings ---------------------------------------------------------------------------------------------------------
+
+
+def test_a_group_follows_the_assignment_interval_that_was_set_for_all_brokers(harness: ConsumerGroupsHarness) -> None:
+    name = "group.consumer.assignment.interval.ms"
+    harness.change(ConfigRecord(resource_type=ResourceType.BROKER, resource_name="", name=name, value="15000"))
+    first, second = Member(harness, "a", ["t"]), Member(harness, "b", ["t"])
+    first.join()
+    harness.advance(5)
+    second.join()
+    assert "b" not in harness.group.target
+    harness.advance(11)
+    second.beat()
+    assert "b" in harness.group.target
