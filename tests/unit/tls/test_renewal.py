@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 
 import pytest
-import trio
 from cryptography.x509.oid import ExtendedKeyUsageOID as Usage
 from structlog.testing import capture_logs
 
 from barnabas.server.links import ChangeableLink
 from barnabas.server.settings import SettingsError
+from barnabas.server.tls import renewal
 from tls_meeting import DAY, Issued, client, listener, meet, node_settings
 
 ROOT = Issued("root", ca=True, end=100 * DAY)
@@ -43,7 +43,8 @@ class Files:
 
 
 @pytest.fixture
-def files(tmp_path, autojump_clock):
+def files(tmp_path, monkeypatch):
+    monkeypatch.setattr(renewal, "_LOOK_SECONDS", 0)
     return Files(tmp_path)
 
 
@@ -58,18 +59,19 @@ def user(issued=None, **settings):
     return client(ssl_cafile=ROOT.certificate, ssl_certfile=(issued or Issued("a", ISSUING)).keystore, **settings)
 
 
-async def after_a_look(node, context=None, session=None):
-    await trio.sleep(2)
-    return await meet(node, context or user(), session)
+def renew(file, text):
+    """As a new file, because two quick writes may get the same time stamp."""
+    file.with_suffix(".new").write_text(text)
+    file.with_suffix(".new").replace(file)
 
 
 @pytest.mark.parametrize("reason", UNFIT)
 async def test_an_unfit_file_is_not_taken(files, reason):
     node = listener(files.settings | BETWEEN_NODES)
     end = node.certificate_end
-    files.keystore.write_text(UNFIT[reason]())
+    renew(files.keystore, UNFIT[reason]())
     with capture_logs() as events:
-        assert await after_a_look(node)
+        assert await meet(node, user())
     assert node.certificate_end == end
     assert [reason in each["reason"] for each in events if each["event"] == "new certificate cannot be used"] == [True]
     changed = listener(files.settings | BETWEEN_NODES | {"ssl.enabled.protocols": "TLSv1.2"}, before=node)
@@ -98,7 +100,7 @@ async def test_an_expired_certificate_in_the_metadata_does_not_replace_a_valid_o
     [("new", ["127.0.0.1", "a.example"], "ssl.allow.dn.changes"), ("OLD", ["127.0.0.1"], "ssl.allow.san.changes")],
 )
 def test_a_request_changes_names_only_if_that_is_allowed(files, name, hosts, setting):
-    files.keystore.write_text(Issued("old", ISSUING, hosts=["127.0.0.1", "a.example"]).keystore)
+    renew(files.keystore, Issued("old", ISSUING, hosts=["127.0.0.1", "a.example"]).keystore)
     node, settings = listener(files.settings), files.naming(Issued(name, STRANGER, hosts=hosts).keystore)
     with pytest.raises(SettingsError, match=f"{setting}=true allows that"):
         node.check_request(node_settings(settings))
@@ -115,26 +117,26 @@ def test_a_request_cannot_make_nodes_distrust_each_other(files):
 async def test_a_certificate_is_taken_when_its_time_comes(files, travel):
     node = listener({"ssl.keystore.location": files.keystore})
     end = node.certificate_end
-    files.keystore.write_text(Issued("new", ISSUING, begin=20).keystore)
-    assert (await after_a_look(node)).server == "old"
+    renew(files.keystore, Issued("new", ISSUING, begin=20).keystore)
+    assert (await meet(node, user())).server == "old"
     travel(21)
-    await after_a_look(node)
+    await meet(node, user())
     assert node.certificate_end != end
 
 
 async def test_a_new_ca_counts_once_the_truststore_has_it(files):
     node, trusting_both = listener(files.settings), client(ssl_cafile=ROOT.certificate + STRANGER.certificate)
-    files.keystore.write_text(Issued("new", STRANGER).keystore)
-    assert (await after_a_look(node, trusting_both)).server == "old"
-    files.truststore.write_text(ROOT.certificate + STRANGER.certificate)
-    assert (await after_a_look(node, trusting_both)).server == "new"
+    renew(files.keystore, Issued("new", STRANGER).keystore)
+    assert (await meet(node, trusting_both)).server == "old"
+    renew(files.truststore, ROOT.certificate + STRANGER.certificate)
+    assert (await meet(node, trusting_both)).server == "new"
 
 
 async def test_any_valid_certificate_replaces_an_expired_one(files):
-    files.keystore.write_text(Issued("old", ISSUING, end=-1, hosts=["other.example"]).keystore)
+    renew(files.keystore, Issued("old", ISSUING, end=-1, hosts=["other.example"]).keystore)
     node = listener(files.settings)
-    files.keystore.write_text(Issued("new", STRANGER).keystore)
-    assert (await after_a_look(node, client(ssl_cafile=STRANGER.certificate))).server == "new"
+    renew(files.keystore, Issued("new", STRANGER).keystore)
+    assert (await meet(node, client(ssl_cafile=STRANGER.certificate))).server == "new"
 
 
 @pytest.mark.parametrize("version", ["TLSv1.2", "TLSv1.3"])
@@ -156,8 +158,8 @@ async def test_a_session_ends_with_a_certificate_of_its_chain(files, travel, ver
 async def test_a_session_ends_with_the_trust_in_its_ca(files, version, is_keystore_damaged):
     node, context = listener(files.settings | {"ssl.client.auth": "required"}), user(ssl_enabled_protocols=version)
     session = (await meet(node, context)).session
-    files.truststore.write_text(STRANGER.certificate)
+    renew(files.truststore, STRANGER.certificate)
     if is_keystore_damaged:
-        files.keystore.write_text("half written")
-    assert not await after_a_look(node, context, session)
+        renew(files.keystore, "half written")
+    assert not await meet(node, context, session)
     assert await meet(node, user(Issued("b", STRANGER)))
