@@ -99,6 +99,8 @@ async def _main(
     process: NodeProcess,
 ) -> None:
     gc.enable()
+    if tls is not None:
+        tls.log_warnings()
     missing = ["the schemas"]
     async with trio.open_nursery() as nursery:
         if channel is None:

@@ -59,23 +59,51 @@ def trust(context: ssl.SSLContext, authorities: Authorities) -> None:
 def identify(context: ssl.SSLContext, identity: Identity, settings: TlsSettings) -> None:
     """Give the context its keys and certificates, which came from these settings. Raises TlsMistake."""
     source = shown(settings.get("ssl_certfile"))
-
-    def password() -> str:
-        """Without this function, OpenSSL would ask on the terminal."""
-        if not identity.password:
-            raise TlsMistake("ssl_key_password", "is not set, and the key is encrypted")
-        return identity.password
-
     for entry in identity.entries:
         chain = "".join(pem_text("CERTIFICATE", each.encoded) for each in entry.chain)
-        try:
-            with _as_file(chain + entry.key) as path:
-                context.load_cert_chain(path, None, password)
-        except OSError as error:
-            reason = _REASONS.get(getattr(error, "reason", None) or "")
-            if reason is None and "ENCRYPTED" in entry.key:
-                raise TlsMistake("ssl_key_password", f"{source} has a key that cannot be decrypted") from None
-            raise TlsMistake("ssl_certfile", f"{source}: {reason or f'its key cannot be used: {error}'}") from None
+        error = _load(context, chain + entry.key, identity.password)
+        if error and _reason(error) is None and "ENCRYPTED" in entry.key:
+            key = _decrypted(entry.key, identity.password or "")
+            if key is None:
+                holder = shown(settings.get("ssl_keyfile") or source)
+                raise TlsMistake("ssl_key_password", f"{holder} has a key that cannot be decrypted")
+            error = _load(context, chain + key, identity.password)
+        if error:
+            raise TlsMistake("ssl_certfile", f"{source}: {_reason(error) or f'its key cannot be used: {error}'}")
+
+
+def _load(context: ssl.SSLContext, text: str, password: str | None) -> OSError | None:
+    def given() -> str:
+        """Without this function, OpenSSL would ask on the terminal."""
+        if not password:
+            raise TlsMistake("ssl_key_password", "is not set, and the key is encrypted")
+        return password
+
+    try:
+        with _as_file(text) as path:
+            context.load_cert_chain(path, None, given)
+    except OSError as error:
+        return error
+    return None
+
+
+def _reason(error: OSError) -> str | None:
+    return _REASONS.get(error.reason) if isinstance(error, ssl.SSLError) else error.strerror
+
+
+def _decrypted(key: str, password: str) -> str | None:
+    """Java reads keys with ciphers that OpenSSL 3 has dropped, such as PBE-MD5-DES. So does `cryptography`."""
+    try:
+        from cryptography.exceptions import UnsupportedAlgorithm
+        from cryptography.hazmat.primitives import serialization
+    except ModuleNotFoundError:
+        return None
+    try:
+        opened = serialization.load_pem_private_key(key.encode(), password.encode())
+    except (ValueError, TypeError, UnsupportedAlgorithm):
+        return None
+    protection = serialization.BestAvailableEncryption(password.encode())
+    return opened.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, protection).decode()
 
 
 @contextmanager

@@ -55,7 +55,7 @@ def why_unfit(profile: Profile, old: Stores, new: Stores, now: float, *, is_name
     if old.identity.certificate.is_valid_at(now):
         checks.append(partial(_lacks_issuer, old.identity))
         if profile.joins_nodes or not is_named:
-            checks += [partial(_untrusted, purpose) for purpose in profile.purposes]
+            checks += [partial(_untrusted, profile, purpose) for purpose in profile.purposes]
         if profile.joins_nodes and not profile.has_sasl:
             checks.append(partial(_no_super_user, profile))
         if SERVER in profile.purposes and not profile.allows_fewer_names:
@@ -127,11 +127,11 @@ def _lacks_issuer(old: Identity, stores: Stores) -> str | None:
     return "the keystore lacks the certificate of the intermediate CA" if missing else None
 
 
-def _untrusted(purpose: str, stores: Stores) -> str | None:
+def _untrusted(profile: Profile, purpose: str, stores: Stores) -> str | None:
     server, client = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), trusting_anybody()
-    identify(server, stores.identity, {})
+    identify(server, stores.identity, profile.tls)
     if purpose != SERVER:
-        identify(client, stores.identity, {})
+        identify(client, stores.identity, profile.tls)
     judge = client if purpose == SERVER else server
     judge.verify_mode = ssl.CERT_REQUIRED
     trust(judge, stores.authorities)

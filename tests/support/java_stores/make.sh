@@ -43,6 +43,9 @@ tool -J-Dkeystore.pkcs12.legacy -importkeystore -srckeystore node.p12 -srcstorep
 tool -genkeypair -keystore dsa.jks $jks -alias dsa -keyalg DSA -dname CN=dsa $long
 cp trust.jks empty.jks
 tool -delete -keystore empty.jks $jks -alias CARoot
+openssl pkcs12 -in node.p12 -passin pass:store-secret -nocerts -nodes |
+    openssl pkcs8 -topk8 -provider legacy -provider default -v1 PBE-MD5-DES -passout pass:key-secret > des.pem
+openssl pkcs12 -in node.p12 -passin pass:store-secret -nokeys -clcerts >> des.pem
 
 # keytool gives a key in a PKCS12 store the store's password. Java's library does not.
 cat > Two.java <<'END'

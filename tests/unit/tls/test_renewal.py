@@ -24,6 +24,7 @@ UNFIT = {
     "lacks serverAuth": lambda: Issued("old", ISSUING, purposes=[Usage.CLIENT_AUTH]).keystore,
     "lacks clientAuth": lambda: Issued("old", ISSUING, purposes=[Usage.SERVER_AUTH]).keystore,
     "lacks the certificate of the intermediate": lambda: Issued("old", ISSUING).keystore.replace(ISSUING.chain, ""),
+    "its private key belongs to another": lambda: Issued("old").key_text() + Issued("old", ISSUING).chain,
     "does not trust": lambda: Issued("old", STRANGER).keystore,
     "is not for 127.0.0.1": lambda: Issued("old", ISSUING, hosts=["other.example"]).keystore,
     "not in super.users": lambda: Issued("new", ISSUING).keystore,

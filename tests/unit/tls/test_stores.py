@@ -35,6 +35,7 @@ def keystore(name, password, key_password=""):
         ("node.p12", OTHER),
         ("node.p12", OTHER, OTHER),
         ("java-8.p12", OTHER),
+        ("des.pem", "", KEY),
         ("two-passwords.p12", OTHER, KEY),
     ],
 )
@@ -86,6 +87,8 @@ async def test_each_side_takes_the_entries_that_suit_it(store):
         (("node.jceks", OTHER, "wrong"), "ssl.key.password: .* cannot be decrypted"),
         (("node.p12", OTHER, "wrong"), "ssl.key.password: .* cannot be decrypted"),
         (("node.p12", "wrong", OTHER), "cannot be opened with its password"),
+        (("des.pem", "", "wrong"), "ssl.key.password: .* cannot be decrypted"),
+        (("des.pem", ""), "ssl.key.password: is not set"),
         (("trust.jks", JKS), "not its private key"),
         (("dsa.jks", JKS, KEY), "needs an RSA or EC key"),
     ],
