@@ -82,6 +82,7 @@ def deny(
     of_user: Users = None,
     prefix: Prefix = False,
     host: Hosts = None,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
@@ -89,6 +90,7 @@ def deny(
     """Deny a user these operations, even if another ACL allows them."""
     resources = _resources(topic, group, transactional_id, delegation_token, of_user, cluster=cluster)
     choice = _choice(resources, operations, host, prefix=prefix)
+    confirm(access, f"Deny {user} these operations", "Its running clients may be refused.", yes=yes)
     _create(access, choice.acls(principal_of(user), AclPermission.DENY), as_json=as_json)
 
 

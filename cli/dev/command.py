@@ -166,7 +166,7 @@ def fence(
 
 @app.command(cls=Verb)
 def move_leader(
-    topic: Annotated[str, typer.Argument(help="The topic.")],
+    topic: Annotated[str, typer.Argument(help="The topic, or a partition as in `orders:2`.")],
     partition: Annotated[int, typer.Argument(help="The partition.")] = 0,
     to: Annotated[int | None, typer.Option(metavar="BROKER", help="The broker to make the leader.")] = None,
     directory: Directory = DEFAULT_DIRECTORY,
@@ -174,6 +174,11 @@ def move_leader(
     """Move a partition's leadership to another broker."""
     from barnabas.cli.dev import leaders
 
+    topic, colon, number = topic.partition(":")
+    if colon:
+        if partition or not number.isdecimal():
+            raise typer.BadParameter("name one partition, as in orders:2", param_hint="TOPIC")
+        partition = int(number)
     _move(directory, "move-leader", lambda admin: leaders.move_leader(admin, topic, partition, to))
 
 

@@ -97,7 +97,7 @@ def reassign_partitions(arguments: Sequence[str]) -> list[str]:
     options.only_for("verify cancel", "--preserve-throttles")
     found = options.read(arguments)
     timeout = [] if found.timeout is None else [f"--timeout={max(found.timeout / 1000, 1)}"]
-    unasked = ["--yes"] if found.action == "cancel" else []  # Kafka's program does not ask
+    unasked = ["--yes"] if found.action in ("execute", "cancel") else []  # Kafka's program does not ask
     return ["reassign", found.action, *_plan(found), *timeout, *unasked, *access_words(found)]
 
 

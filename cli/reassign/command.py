@@ -110,6 +110,7 @@ def execute(
         typer.Option("--save-current", metavar="FILE", help="Write a plan that undoes the moves.", show_default=False),
     ] = None,
     wait: Wait = False,
+    yes: Yes = False,
     as_json: AsJson = False,
     *,
     access: Access,
@@ -136,6 +137,7 @@ def execute(
             await execution.finish(admin, good, limited=rate is not None, paths=paths)
         return started
 
+    confirm(access, f"Carry out {plan_file}", "Replicas that it leaves out are deleted after the move.", yes=yes)
     started = with_admin(access, start)
     verb = "has moved" if wait else "moves"
     outcomes: dict[str, Done | BrokerError] = {

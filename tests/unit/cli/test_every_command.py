@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -42,13 +43,17 @@ HARMFUL = [
     "acl remove u",
     "broker drain 1",
     "reassign cancel",
+    "reassign execute plan.json",
+    "acl deny u read --topic t",
 ]
 
 
 @pytest.mark.parametrize("line", HARMFUL)
 def test_harmful_commands_ask_before_they_connect(
-    run: Run, admin: FakeAdmin, monkeypatch: pytest.MonkeyPatch, line: str
+    run: Run, admin: FakeAdmin, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, line: str
 ) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("plan.json").write_text('{"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": [1]}]}')
     admin.broken = ClientError("it has connected")
     words = [*line.split(), "--bootstrap", "b:1"]
     assert run(*words).err == "barnabas: it has connected\n", "a script is not asked"
@@ -81,6 +86,16 @@ def test_no_command_declares_only_a_second_spelling() -> None:
         if each.opts[0] in seconds and each.metavar != "FILE"
     }
     assert found == set()
+
+
+def test_dev_takes_a_partition_as_the_other_commands_do(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    asked = []
+    monkeypatch.setattr("barnabas.cli.dev.command._move", lambda directory, action, ask: asked.append(ask(None)))
+    monkeypatch.setattr("barnabas.cli.dev.leaders.move_leader", lambda admin, *place: place)
+    for words in (["t:2"], ["t", "2"], ["2", "--topic", "t"]):
+        assert run("dev", "move-leader", *words, "--to", "broker-3").code == 0
+    assert asked == [("t", 2, 3)] * 3
+    assert run("dev", "move-leader", "t:2", "1").code == 2
 
 
 @pytest.mark.parametrize("name", COMMANDS)

@@ -57,7 +57,7 @@ CLUSTER = "--bootstrap b:1"
         (
             "reassign",
             f"{AT} --reassignment-json-file P --execute --throttle 1000 --additional",
-            f"reassign execute P --throttle=1000 --additional {CLUSTER}",
+            f"reassign execute P --throttle=1000 --additional --yes {CLUSTER}",
         ),
         ("reassign", f"{AT} --cancel --reassignment-json-file P", f"reassign cancel P --yes {CLUSTER}"),
         ("storage", "format -t -ID -c FILE", "format --config=FILE --cluster-id=-ID --override=node.id=7"),
