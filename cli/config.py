@@ -100,7 +100,7 @@ def alter(
 
     async def ask(admin: Admin) -> dict[str, BrokerError | None]:
         if kind is Kind.BROKER:
-            await _check_names(admin, [name for name, value in changes.items() if value is not None])
+            await check_broker_names(admin, [name for name, value in changes.items() if value is not None])
         asked = dict.fromkeys(resources.values(), changes)
         return await admin.alter_configs(_WIRE[kind], asked, validate_only=validate_only)
 
@@ -129,7 +129,7 @@ def _resources(kind: Kind, names: Iterable[str]) -> dict[str, str]:
     return resources
 
 
-async def _check_names(admin: Admin, names: Sequence[str]) -> None:
+async def check_broker_names(admin: Admin, names: Sequence[str]) -> None:
     """Raise UsageError for an unknown setting, and warn of one without effect. Brokers accept any name, so a typo would
     silently do nothing.
     """

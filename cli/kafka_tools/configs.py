@@ -11,7 +11,7 @@ from functools import partial
 from itertools import zip_longest
 from typing import Final
 
-from barnabas.cli.config import _check_names as check_broker_names
+from barnabas.cli.config import check_broker_names
 from barnabas.cli.failures import UsageError
 from barnabas.cli.kafka_tools.client_configs import CLIENT_KINDS, alter, describe
 from barnabas.cli.kafka_tools.connection import access_of
