@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import partial
 
+from barnabas.protocol.types import ZERO_UUID
 from barnabas.server.failure import NodeFailure
 from barnabas.server.log_dirs import log_directories, own_log_directories
 from barnabas.server.logging import get_logger
+from barnabas.server.metadata_home import metadata_home, note_home
 from barnabas.server.settings import Settings
 from barnabas.storage.checkpoint import META_PROPERTIES, CorruptCheckpoint, MetaProperties, TopicPartition
 from barnabas.storage.disk import DirectoryLocked, Disk, StorageError
@@ -17,12 +20,14 @@ log = get_logger(__name__)
 
 
 class LogDirectories:
-    """The directories of `log.dirs`, and that of the metadata log. By default this is the first of them."""
+    """The directories of `log.dirs`, and that of the metadata log. `open` finds out which that is."""
 
-    def __init__(self, settings: Settings, open_disk: Callable[[str], Disk]) -> None:
+    def __init__(self, settings: Settings, open_disk: Callable[[str], Disk], *, has_controller: bool = False) -> None:
+        """`has_controller`: whether a controller in this process uses the same metadata log."""
         self._node_id = settings.int("node.id")
         paths = log_directories(settings)
-        disks = {path: open_disk(path) for path in paths}
+        self._disks = disks = {path: open_disk(path) for path in paths}
+        self._find_home = partial(metadata_home, settings, open_disk, is_controller=has_controller)
         self.metadata_disk = disks[paths[0]]
         own = own_log_directories(settings)
         self.logs = LogManager([disks[path] for path in dict.fromkeys(own)])
@@ -40,11 +45,13 @@ class LogDirectories:
 
     def open(self) -> None:
         """Lock all directories for this process. Blocks on the disk. NodeFailure if one belongs to another node."""
+        self.metadata_disk = self._disks[self._find_home()]
         try:
             self.cluster_id = self._read_cluster_id()
             self.logs.open(self.cluster_id, self._node_id)
             if self._apart is not None:
                 self._apart.open(self.cluster_id, self._node_id)
+                self._check_own_id(self._apart)
         except (DirectoryLocked, WrongDirectory, StorageError) as error:
             self.release()
             raise NodeFailure(str(error)) from None
@@ -52,11 +59,20 @@ class LogDirectories:
         if metadata.offline is not None:
             self.release()
             raise NodeFailure(f"the directory of the metadata log cannot be used: {metadata.offline}")
+        note_home(self.metadata_disk, [each.disk for each in (metadata, *self.logs.online)])
         for directory in self.logs.directories:
             for note in directory.notes:
                 log.warning("log directory damaged", what=note)
             if directory.offline is not None:
                 log.error("log directory failed", directory=directory.path, reason=directory.offline)
+
+    def _check_own_id(self, apart: LogDirectory) -> None:
+        for other in self.logs.directories:
+            if other.directory_id == apart.directory_id != ZERO_UUID:
+                raise WrongDirectory(
+                    f"{apart.path} and {other.path} have the same directory id: remove {other.path}/{META_PROPERTIES}, "
+                    "and run barnabas format --ignore-formatted"
+                )
 
     def _read_cluster_id(self) -> str:
         data = self.metadata_disk.read_file(META_PROPERTIES)

@@ -85,7 +85,7 @@ def _first_start(settings: Settings) -> Iterator[str]:
     if settings.is_set("barnabas.auto.format"):
         return
     has_id = settings.is_set("barnabas.cluster.id")
-    if has_id or not (Path(log_directories(settings)[0]) / META_PROPERTIES).exists():
+    if has_id or not any((Path(path) / META_PROPERTIES).exists() for path in log_directories(settings)):
         yield "barnabas.auto.format=true"
         if not has_id:
             yield f"barnabas.cluster.id={_CLUSTER_ID}"

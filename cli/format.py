@@ -89,8 +89,11 @@ def format_node(
     if initial_controllers is not None:
         voters = parse_initial_controllers(initial_controllers, controller_listener(settings))
     is_first = "controller" in settings.list("process.roles") and not no_initial_controllers
+    quorum_runs = False
     if is_first and not _is_formatted(settings):
-        trio.run(partial(refuse_to_revive_a_voter, TcpNetwork(), settings, on_wait=partial(say, err=True)))
+        quorum_runs = trio.run(
+            partial(refuse_to_revive_a_voter, TcpNetwork(), settings, on_wait=partial(say, err=True))
+        )
     formatted = format_directory(
         settings,
         cluster_id=cluster_id,
@@ -99,6 +102,7 @@ def format_node(
         initial_controllers=voters,
         no_initial_controllers=no_initial_controllers,
         ignore_formatted=ignore_formatted,
+        quorum_runs=quorum_runs,
         records=users,
     )
     if as_json:
@@ -133,7 +137,7 @@ def _new_uuid() -> bytes:
 
 def _is_formatted(settings: Settings) -> bool:
     """Whether the metadata log's directory is formatted. If it is, this node's vote is still on disk."""
-    from barnabas.server.log_dirs import log_directories
+    from barnabas.server.metadata_home import metadata_home
     from barnabas.storage.checkpoint import META_PROPERTIES
 
-    return (Path(log_directories(settings)[0]) / META_PROPERTIES).exists()
+    return (Path(metadata_home(settings)) / META_PROPERTIES).exists()

@@ -15,7 +15,7 @@ from barnabas.cli.metadata_files import FOLDER, MetadataFiles
 from barnabas.metadata.records import MetadataRecordError
 from barnabas.net.transport import TcpNetwork
 from barnabas.server.failure import NodeFailure
-from barnabas.server.log_dirs import log_directories
+from barnabas.server.metadata_home import metadata_home
 from barnabas.server.running_quorum import refuse_to_revive_a_voter
 from barnabas.server.settings import Settings
 from barnabas.storage.disk import StorageError
@@ -32,7 +32,7 @@ def restore_controller(file: Path, config: Path, *, ask: bool) -> None:
         trio.run(refuse_to_revive_a_voter, TcpNetwork(), settings, backup.end, partial(say, err=True))
     except NodeFailure as error:
         raise CommandError(f"stop all controllers before you restore the first: {error}") from None
-    directory = Path(log_directories(settings)[0])
+    directory = Path(metadata_home(settings))
     for line in _what_is_lost(backup, directory):
         say(line, err=True)
     confirmation.ask(f"Restore {directory}?", yes=not ask, otherwise="nothing was restored")

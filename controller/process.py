@@ -11,6 +11,7 @@ number of nodes can run in one event loop.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -35,12 +36,12 @@ from barnabas.server.dispatch import ApiTable, Features, register_handlers
 from barnabas.server.endpoints import ListenerAddress, controller_listener_names
 from barnabas.server.environment import Environment
 from barnabas.server.failure import NodeFailure
-from barnabas.server.format import controller_listener
+from barnabas.server.format import controller_listener, disks_of
 from barnabas.server.image_snapshots import ImageSnapshots
 from barnabas.server.links import network_to
 from barnabas.server.listener import Server
-from barnabas.server.log_dirs import log_directories
 from barnabas.server.logging import get_logger
+from barnabas.server.metadata_home import note_home
 from barnabas.server.metadata_log import MetadataLog
 from barnabas.server.metrics import Histogram, Metrics
 from barnabas.server.node_http import bind_pages
@@ -52,6 +53,7 @@ from barnabas.server.request_metrics import add_server_metrics
 from barnabas.server.security_settings import check_controllers_login
 from barnabas.server.settings import Settings
 from barnabas.server.timers import Timers
+from barnabas.server.voter_checks import VOTERS, is_listed_newcomer, refuse_to_wait_for_ever, watch_voters
 from barnabas.storage.checkpoint import META_PROPERTIES, CorruptCheckpoint, MetaProperties
 from barnabas.storage.disk import DirectoryLocked, Disk, StorageError
 from barnabas.storage.log_directory import LogDirectory, WrongDirectory
@@ -121,11 +123,13 @@ async def run_controller(
 
 def _open_directory(settings: Settings, environment: Environment) -> tuple[LogDirectory, MetaProperties]:
     """Lock the directory of the metadata log, and check which node it belongs to. Waits for the disk."""
-    directory = LogDirectory(environment.disk(log_directories(settings)[0]))
+    disks = disks_of(settings, environment.disk)
+    directory = LogDirectory(disks[0])
     try:
         directory.open(None, settings.int("node.id"))
         data = directory.disk.read_file(META_PROPERTIES) if directory.offline is None else None
         if data is not None:
+            note_home(directory.disk, disks)
             return directory, MetaProperties.from_file(data)
         reason = f"{directory.path} cannot be used: {directory.offline}"
     except (CorruptCheckpoint, DirectoryLocked, WrongDirectory, StorageError) as error:
@@ -192,6 +196,10 @@ class _ControllerNode:
         for note in metadata_log.notes:
             log.warning("metadata log repaired", note=note)
         self._assemble(metadata_log)
+        try:
+            refuse_to_wait_for_ever(self._quorum.identity, self._quorum.voters, self._disk)
+        except StorageError as error:
+            raise NodeFailure(f"cannot open the metadata log: {error}") from None
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._timers.run)
             await nursery.start(self._quorum.run)
@@ -199,6 +207,8 @@ class _ControllerNode:
             if http is not None:
                 nursery.start_soon(http.serve)
             nursery.start_soon(self._register)
+            if self._settings.list(VOTERS):
+                nursery.start_soon(watch_voters, self._settings, self._owner.cluster_id, lambda: self._quorum.voters)
             if self._audit is not None:
                 nursery.start_soon(self._audit.write_file)
             task_status.started(self._handle(http))
@@ -223,7 +233,9 @@ class _ControllerNode:
                 ),
                 bootstrap=bootstrap_servers(settings, listener),
             ),
-            config=raft_config(settings),
+            config=replace(
+                raft_config(settings), joins_once=is_listed_newcomer(settings, self._owner, metadata_log.voters.latest)
+            ),
             log=metadata_log,
             network=self._to_controllers,
             random=environment.random.random,

@@ -22,6 +22,7 @@ class RaftConfig:
     `quick_min`, `quick_max`: the bounds of the random wait before the first pre-vote when the leader is certainly gone
     or unknown. A pre-vote disrupts nothing, so it need not wait for a timeout.
     `auto_join` (`controller.quorum.auto.join.enable`): a controller that is not a voter asks to become one.
+    `joins_once`: the same for a new controller, but only until it has been a voter.
     """
 
     election_timeout: float = 1.0
@@ -32,6 +33,7 @@ class RaftConfig:
     quick_min: float = 0.01
     quick_max: float = 0.1
     auto_join: bool = False
+    joins_once: bool = False
 
     def __post_init__(self) -> None:
         if min(self.election_timeout, self.fetch_timeout, self.request_timeout, self.retry_backoff) <= 0:

@@ -111,6 +111,10 @@ class Leader(Role):
 
     def poll(self, now: float) -> None:
         peers = self.peers
+        if not peers:
+            self._check_deadline = math.inf
+        elif self._check_deadline == math.inf:  # the second voter has just been added
+            self._check_deadline = now + CHECK_QUORUM_FACTOR * self.state.config.fetch_timeout
         if peers and now >= self._check_deadline and not self._has_waited and self.stood_still(now):
             self._has_waited = True
             self._check_deadline = now + self.state.config.fetch_max_wait

@@ -100,6 +100,7 @@ class RaftNode:
         self._state = QuorumState(config, identity, log, voters, persisted, random, least_epoch)
         self._persisted = persisted
         self._is_running = False
+        self._has_seen_rival = False
         self._taken: Ready | None = None
 
     # --- the four verbs ---
@@ -246,6 +247,8 @@ class RaftNode:
             state.reply(event.token, state.answer(kind, error=ErrorCode.INCONSISTENT_CLUSTER_ID))
             return
         match request:
+            case VoteRequest() | BeginQuorumEpochRequest() | EndQuorumEpochRequest() if self._is_rival(request.epoch):
+                state.reply(event.token, state.answer(_response_kind(request), error=ErrorCode.INVALID_REQUEST))
             case VoteRequest():
                 state.reply(event.token, self._handle_vote(request, now))
             case BeginQuorumEpochRequest():
@@ -274,6 +277,22 @@ class RaftNode:
                     state.reply(event.token, state.answer(VoterChangeResponse, error=error, reason=error.text))
                 else:
                     require_leader(state.role).voter_changes.handle(event.token, request, now)
+
+    def _is_rival(self, epoch: int) -> bool:
+        """Whether the sender belongs to another quorum with the same cluster id. Following it would erase this log.
+
+        While the only voter leads, no other member of its quorum can reach a later epoch.
+        """
+        state = self._state
+        if not (self.is_leader and state.is_sole_voter and epoch > state.role.epoch):
+            return False
+        if not self._has_seen_rival:
+            self._has_seen_rival = True
+            state.ready.warnings.append(
+                "other controllers have begun a second cluster with this cluster's id, probably from a longer "
+                "controller.quorum.voters. Stop them, empty their directories, and start them while this one runs"
+            )
+        return True
 
     def _handle_vote(self, request: VoteRequest, now: float) -> VoteResponse:
         state = self._state

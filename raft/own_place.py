@@ -1,8 +1,8 @@
 """The requests with which a controller keeps its own entry in the voter set current: vote, endpoints and versions.
 
-A voter reports a change of its own address. A controller that is not a voter asks to join only if `auto_join` is set.
-If the voter set has its node with a different directory, the controller has lost its disk. The old voter must then be
-removed first, because it can never come back and a node has only one vote.
+A voter reports a change of its own address. A controller that is not a voter asks to join only if `auto_join` or
+`joins_once` is set. If the voter set has its node with a different directory, the controller has lost its disk. The
+old voter must then be removed first, because it can never come back and a node has only one vote.
 
 These requests wait until the member has all committed records, because only then does it know the voters.
 """
@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 def maybe_ask(state: QuorumState, leader: VoterEndpoint | None, leader_id: int | None, now: float) -> bool:
     """Sends the request that is due, if any; returns whether it did."""
     committed = state.high_watermark
+    if state.is_newcomer and state.is_voter:
+        state.is_newcomer = False
     if leader is None or leader_id is None or committed is None or state.log.synced_offset < committed:
         return False
     if now < state.next_voter_request or not state.requests.is_ready(leader, now):
@@ -43,7 +45,7 @@ def _wanted(state: QuorumState) -> VoterRequest | None:
         return None
     if known is not None and known.key == me.key:
         return UpdateVoterRequest(cluster_id=cluster_id, epoch=state.role.epoch, voter=me)
-    if not state.config.auto_join:
+    if not (state.config.auto_join or (state.is_newcomer and known is None)):
         return None
     if known is not None:
         return RemoveVoterRequest(cluster_id=cluster_id, voter=known.key)

@@ -61,6 +61,8 @@ class QuorumState:
     ) -> None:
         """`persisted`: the content of `quorum-state`. `random` and `least_epoch`: see `RaftNode`."""
         self.config = config
+        self.is_newcomer = config.joins_once
+        """Whether it asks to become a voter because it never was one."""
         self.identity = identity
         self.log = log
         self.voters = voters

@@ -13,7 +13,8 @@ import binascii
 import hashlib
 import re
 import secrets
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from typing import Final
 
 from barnabas.metadata.records import UserScramCredentialRecord
@@ -52,6 +53,17 @@ def configured_users(
         return [parse_first_user(entry, new_salt) for entry in _entries(settings.optional_str(SETTING) or "")]
     except ValueError as error:
         raise SettingsError([f"{settings.place(SETTING)}: {SETTING}: {error}"]) from None
+
+
+def changed_users(settings: Settings, formatted: Iterable[object]) -> list[str]:
+    """The users in the setting that are not among the records of the format, or have another password there."""
+    known = {(each.name, each.mechanism): each for each in formatted if isinstance(each, UserScramCredentialRecord)}
+    changed: set[str] = set()
+    for entry, user in zip(_entries(settings.optional_str(SETTING) or ""), configured_users(settings), strict=True):
+        before = known.get((user.name, user.mechanism))
+        if before is None or parse_first_user(entry, partial(bytes, before.salt)).stored_key != before.stored_key:
+            changed.add(user.name)
+    return sorted(changed)
 
 
 def doubtful_salts(users: UsersImage, text: str) -> dict[str, list[str]]:

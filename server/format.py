@@ -16,13 +16,14 @@ from typing import Final
 from barnabas.metadata.records import MetadataRecord, encode_record
 from barnabas.net.addresses import parse_host_port
 from barnabas.protocol.dataclass import dataclass
-from barnabas.protocol.types import parse_uuid, uuid_text
+from barnabas.protocol.types import ZERO_UUID, parse_uuid, uuid_text
 from barnabas.raft.checkpoint import FIRST, checkpoint_name
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
 from barnabas.server.endpoints import advertised_listeners, controller_listener_names
 from barnabas.server.failure import NodeFailure
 from barnabas.server.first_users import configured_users
 from barnabas.server.log_dirs import log_directories
+from barnabas.server.metadata_home import former_home, metadata_home, was_used
 from barnabas.server.metadata_log import METADATA_FOLDER, first_checkpoint
 from barnabas.server.role_settings import parts_of
 from barnabas.server.settings import Settings
@@ -122,6 +123,7 @@ def format_directory(
     initial_controllers: VoterSet | None = None,
     no_initial_controllers: bool = False,
     ignore_formatted: bool = False,
+    quorum_runs: bool = False,
     records: Sequence[MetadataRecord] = (),
     disk: Callable[[str], Disk] = RealDisk,
 ) -> Formatted:
@@ -131,18 +133,23 @@ def format_directory(
     A controller needs one of `standalone`, `initial_controllers` and `no_initial_controllers`, unless its settings name
     the voters (`controller.quorum.voters`). The last is for a controller that joins a cluster later. `ignore_formatted`
     leaves alone directories that are already formatted for this node. A new cluster begins with `records` and the users
-    of `barnabas.first.users`; its first controllers need the same ones.
+    of `barnabas.first.users`; its first controllers need the same ones. `quorum_runs` says that the cluster exists
+    already without this voter, so that the node must not begin another one.
     """
     node_id = settings.int("node.id")
     is_controller = "controller" in settings.list("process.roles")
     if is_controller and not (standalone or initial_controllers or no_initial_controllers):
         initial_controllers = configured_voters(settings, cluster_id)
-    _check_choice(is_controller, standalone, initial_controllers is not None, no_initial_controllers)
-    disks = [disk(path) for path in log_directories(settings)]
+    disks = disks_of(settings, disk)
     owners = [owner_of(each) for each in disks]
+    choices = (standalone, initial_controllers is not None, no_initial_controllers)
+    if any(choices) or owners[0] is None:
+        _check_choice(is_controller, *choices)
     for each, owner in zip(disks, owners, strict=True):
         check_owner(each, owner, cluster_id, node_id, ignore_formatted=ignore_formatted)
-    ids = [new_uuid() if owner is None else owner.directory_id for owner in owners]
+    taken = {owner.directory_id for owner in owners if owner is not None}
+    unused = (each for each in iter(new_uuid, None) if each not in taken)
+    ids = [next(unused) if owner is None else owner.directory_id for owner in owners]
     is_new_voter = owners[0] is None and is_controller and not no_initial_controllers
     checkpoint = None
     if is_new_voter:
@@ -152,8 +159,12 @@ def format_directory(
             raise NodeFailure(f"the first controllers do not include this node, {node_id}")
         ids[0] = own.key.directory_id
         users = configured_users(settings)
-        checkpoint = first_checkpoint(voters, [encode_record(record) for record in (*records, *users)])
+        if standalone or not quorum_runs:
+            checkpoint = first_checkpoint(voters, [encode_record(record) for record in (*records, *users)])
+    _check_ids(disks, ids)
     try:
+        if checkpoint is not None:
+            _refuse_a_second_cluster(disks)
         for each, owner, directory_id in zip(disks, owners, ids, strict=True):
             if owner is None:
                 first = checkpoint if each is disks[0] else None
@@ -162,6 +173,35 @@ def format_directory(
         raise NodeFailure(f"cannot format: {error}") from None
     new = [owner is None for owner in owners]
     return Formatted(list(zip([each.directory for each in disks], ids, new, strict=True)))
+
+
+def disks_of(settings: Settings, open_disk: Callable[[str], Disk]) -> list[Disk]:
+    """All directories of a node, beginning with that of the metadata log. Blocks on the disk. Raises NodeFailure."""
+    home = metadata_home(settings, open_disk)
+    return [open_disk(path) for path in dict.fromkeys([home, *log_directories(settings)])]
+
+
+def _check_ids(disks: Sequence[Disk], ids: Sequence[bytes]) -> None:
+    for number, directory_id in enumerate(ids):
+        if directory_id != ZERO_UUID and directory_id in ids[:number]:
+            raise NodeFailure(
+                f"{disks[ids.index(directory_id)].directory} and {disks[number].directory} would have the same "
+                f"directory id, {uuid_text(directory_id)}. If one is a copy of the other, remove the copy's "
+                f"{META_PROPERTIES}. If the metadata log is lost, use --no-initial-controllers"
+            )
+
+
+def _refuse_a_second_cluster(disks: Sequence[Disk]) -> None:
+    """A new, empty metadata log would make the node set aside the logs that it has."""
+    for disk in disks[1:]:
+        if was_used(disk):
+            former = former_home(disk)
+            raise NodeFailure(
+                f"{disk.directory} has been in use, but no listed directory has the metadata log"
+                f"{'' if former is None else f', which was in {former}'}. Mount and list its directory again. If it is "
+                "lost, use --no-initial-controllers to fetch it from other controllers, or barnabas metadata restore. "
+                f"To begin an empty cluster, which sets all logs aside, add --override log.dirs={disks[0].directory}"
+            )
 
 
 def _check_choice(is_controller: bool, *choices: bool) -> None:

@@ -50,6 +50,8 @@ class _Verdict(Enum):
 
     NO_QUORUM = auto()
     YES = auto()
+    NO_VOTER = auto()
+    """Yes, but the quorum must add it first."""
     NO = auto()
     UNKNOWN = auto()
     """There is a quorum, but no leader that has committed anything yet."""
@@ -64,9 +66,10 @@ class _Answer(NamedTuple):
 
 async def refuse_to_revive_a_voter(
     network: Network, settings: Settings, log_end: EpochOffset = FIRST, on_wait: Callable[[str], object] = log.info
-) -> None:
+) -> bool:
     """Raise NodeFailure if this node would become a first voter of a cluster whose quorum is already running, unless
-    that quorum has never relied on it. `log_end` is the end of the node's new log.
+    that quorum has never relied on it. `log_end` is the end of the node's new log. Returns whether a quorum runs
+    that does not have this node among its voters.
 
     Asks the quorum's bootstrap servers. If a server accepts no connection within two seconds, it counts as not running,
     as in a new cluster. If it accepts one, it gets time to answer, and the quorum gets time to elect a leader.
@@ -84,8 +87,8 @@ async def refuse_to_revive_a_voter(
         reasons = {answer.verdict: answer.reason for answer in answers}
         if _Verdict.NO in reasons:
             raise NodeFailure(reasons[_Verdict.NO])
-        if _Verdict.YES in reasons or _Verdict.UNKNOWN not in reasons:
-            return
+        if _Verdict.YES in reasons or _Verdict.NO_VOTER in reasons or _Verdict.UNKNOWN not in reasons:
+            return _Verdict.NO_VOTER in reasons
         if trio.current_time() >= deadline:
             raise NodeFailure(_cannot_find_out(node_id, reasons[_Verdict.UNKNOWN]))
         if trio.current_time() >= patience_ends:
@@ -136,7 +139,7 @@ async def _ask_leader(connection: ClientConnection, node_id: int) -> _Answer | N
         return None
     own = next((voter for voter in partition.current_voters if voter.replica_id == node_id), None)
     if own is None:
-        return _Answer(_Verdict.YES)
+        return _Answer(_Verdict.NO_VOTER)
     if own.log_end_offset < 0 and node_id not in await _registered_controllers(connection):
         if partition.high_watermark < 0:
             return _Answer(_Verdict.UNKNOWN, f"leader {partition.leader_id} has not committed anything yet")

@@ -16,7 +16,7 @@ from barnabas.client.admin import Admin, QuorumDescription, QuorumReplica
 from barnabas.net.addresses import host_port_text
 from barnabas.protocol.types import uuid_text
 from barnabas.server.endpoints import advertised_listeners, controller_listener_names
-from barnabas.server.log_dirs import log_directories
+from barnabas.server.metadata_home import metadata_home
 from barnabas.server.properties import read_properties
 from barnabas.server.settings import Given, Settings
 
@@ -84,7 +84,7 @@ def _add(found: Namespace) -> str:
     settings = Settings(Given(entry.name, entry.value, f"{file}:{entry.line}") for entry in properties)
     if "controller" not in settings.list("process.roles"):
         raise CommandError(f"{file} is not a controller's file (process.roles)")
-    directory = Path(settings.optional_str("metadata.log.dir") or log_directories(settings)[0])
+    directory = Path(metadata_home(settings))
     owner = owner_of(directory)
     if owner is None:
         raise CommandError(f"{directory} is not formatted")

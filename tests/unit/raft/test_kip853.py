@@ -128,3 +128,17 @@ def test_truncation_takes_the_voter_set_back() -> None:
 def test_an_observer_asks_the_bootstrap_servers_while_it_knows_no_leader() -> None:
     member = Driven(key(9), VoterSet())
     assert [str(message.to) for message in member.started.messages] == ["node2:9093"]
+
+
+def test_the_only_voter_does_not_follow_a_second_quorum_with_its_cluster_id() -> None:
+    only = Driven(key(1), voters(key(1)))
+    assert only.node.is_leader
+    later = only.node.role.epoch + 1000
+    vote = VoteRequest(
+        cluster_id="c", epoch=later, candidate=key(2), voter=key(1), log_end=EpochOffset(later - 1, 9), pre_vote=False
+    )
+    begin = BeginQuorumEpochRequest(cluster_id="c", epoch=later, leader_id=2, voter=key(1), endpoints=(endpoint(2),))
+    steps = [only.step(RequestReceived(None, request), 0.0) for request in (vote, begin)]
+    assert [ready.replies[0].response.error for ready in steps] == [ErrorCode.INVALID_REQUEST] * 2
+    assert [len(ready.warnings) for ready in steps] == [1, 0]
+    assert only.node.is_leader

@@ -6,12 +6,14 @@ from pathlib import Path
 
 import pytest
 import trio
+from structlog.testing import capture_logs
 
 from barnabas.net.memory import MemoryNetwork
 from barnabas.raft.checkpoint import decode_checkpoint
 from barnabas.server.environment import Environment
 from barnabas.server.failure import NodeFailure
 from barnabas.server.first_start import format_at_first_start
+from barnabas.server.format import format_directory
 from barnabas.server.settings import Settings, SettingsError
 from barnabas.storage.checkpoint import MetaProperties
 from barnabas.storage.real_disk import RealDisk
@@ -101,7 +103,7 @@ async def test_an_interrupted_format_is_done_again(tmp_path: Path) -> None:
     assert owner(second).directory_id == kept
 
 
-async def test_all_controllers_find_the_same_voters(tmp_path: Path) -> None:
+async def test_all_controllers_find_the_same_voters(tmp_path: Path, autojump_clock: object) -> None:
     """`controller.quorum.voters` has no directory ids: they follow from the ids of cluster and node."""
     names = "1@one:9093,2@two:9093"
     for node_id in (1, 2):
@@ -115,6 +117,29 @@ async def test_several_controllers_without_a_list_are_not_guessed(tmp_path: Path
     with pytest.raises(NodeFailure, match=r"controller\.quorum\.voters"):
         await start(settings(tmp_path / "a", controller_quorum_bootstrap_servers="one:9093,two:9093"))
     assert not (tmp_path / "a/meta.properties").exists()
+
+
+async def test_a_formatted_controller_starts_without_knowing_the_first_ones(tmp_path: Path) -> None:
+    node = settings(tmp_path / "a", controller_quorum_bootstrap_servers="two:9093,three:9093")
+    format_directory(node, cluster_id=CLUSTER, new_uuid=lambda: b"d" * 16, no_initial_controllers=True)
+    await start(node)
+    assert owner(tmp_path / "a").directory_id == b"d" * 16
+    assert not (tmp_path / "a" / CHECKPOINT).exists()
+
+
+async def test_another_cluster_id_is_refused_even_if_nothing_may_be_formatted(tmp_path: Path) -> None:
+    await start(settings(tmp_path / "a"))
+    with pytest.raises(NodeFailure, match="not to node 1 of cluster other"):
+        await start(settings(tmp_path / "a", barnabas_cluster_id="other", barnabas_auto_format=False))
+
+
+async def test_first_users_that_come_too_late_are_named(tmp_path: Path) -> None:
+    alice, bob = (f"SCRAM-SHA-256=[name={name},password=secret]" for name in ("alice", "bob"))
+    await start(settings(tmp_path / "a", barnabas_first_users=alice))
+    with capture_logs() as lines:
+        await start(settings(tmp_path / "a", barnabas_first_users=alice))
+        await start(settings(tmp_path / "a", barnabas_first_users=f"{alice},{bob}"))
+    assert [line["reason"].rpartition("run: ")[2] for line in lines] == ["barnabas user set bob"]
 
 
 async def test_a_directory_that_another_process_formats(tmp_path: Path) -> None:

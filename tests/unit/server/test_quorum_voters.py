@@ -224,3 +224,27 @@ async def test_controllers_that_moved_together_find_each_other_by_their_bootstra
         return all(voter.endpoints[0].host == cell.members[voter.id].host for voters in known for voter in voters)
 
     await cell.wait_for(is_known)
+
+
+async def test_a_voter_that_has_long_been_alone_keeps_leading_when_it_adds_another(
+    tmp_path: Path, nursery: trio.Nursery, clock: MockClock
+) -> None:
+    cell = Cell(tmp_path, nursery, voters=1, spares=1)
+    await cell.start()
+    epoch = (await cell.elected()).quorum.epoch
+    await trio.sleep(10.0)
+    assert await add(cell, addition(cell.members[2])) == (NONE, "")
+    await trio.sleep(10.0)
+    assert (await cell.elected()).quorum.epoch == epoch
+
+
+async def test_listed_newcomers_ask_for_a_vote_only_once(
+    tmp_path: Path, nursery: trio.Nursery, clock: MockClock
+) -> None:
+    cell = Cell(tmp_path, nursery, voters=1, spares=2, config=RaftConfig(joins_once=True))
+    await cell.start()
+    await cell.wait_for(lambda: all(len(each.quorum.voters) == 3 for each in cell.members.values()), within=20.0)
+    await trio.sleep(1.0)
+    assert await remove(cell, cell.members[3].key) == (NONE, "")
+    await trio.sleep(10.0)
+    assert len((await cell.elected()).quorum.voters) == 2
