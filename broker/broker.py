@@ -121,7 +121,7 @@ class Broker:
         parts.cache.subscribe(self._cordon)
         parts.cache.subscribe(partial(self._give_way, heartbeats))
         parts.cache.subscribe(heartbeats.metadata_changed)
-        heartbeats.report(parts.replicas.first_records)
+        heartbeats.report(parts.replicas.first_records, parts.replicas.rooms)
         for task in (
             parts.timers.run,
             parts.background.run,

@@ -310,7 +310,7 @@ class LeaderFetcher:
         """Append or truncate, and note the new end of the log."""
         replica_log, size = partition.log, 0
         records = outcome.records if isinstance(outcome, Fetched) else None
-        if records and not self._manager.disk_space.may_write(replica_log.disk, len(records)):
+        if records and not self._manager.may_replicate(partition, len(records)):
             self._core.delay(outcome.key, trio.current_time())
             return
         try:

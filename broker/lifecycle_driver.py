@@ -96,6 +96,7 @@ class LifecycleDriver:
         self._metadata_offset = metadata_offset
         self._cordoned = cordoned
         self._load = load
+        self._rooms: Callable[[], dict[bytes, int]] = dict
         self._written: Callable[[], Sequence[PartitionKey]] = tuple
         self._load_from = NOTHING_WANTED
         """The part of that report that the controller wants next."""
@@ -147,8 +148,9 @@ class LifecycleDriver:
         self.core.stay_fenced(stays, trio.current_time())
         self._wake()
 
-    def report(self, first_records: FirstRecords) -> None:
-        """From now on, report the first records of blank partitions at once."""
+    def report(self, first_records: FirstRecords, rooms: Callable[[], dict[bytes, int]]) -> None:
+        """From now on, report the first records of blank partitions at once, and the room in each log directory."""
+        self._rooms = rooms
         self._written = first_records.written
         first_records.on_written = self._beat_soon
 
@@ -284,6 +286,7 @@ class LifecycleDriver:
             cordoned_log_dirs=self._cordoned() if knows_cordoned else None,
             load=None if self._load_from == NOTHING_WANTED else self._load(self._load_from),
             written=[Heartbeat.Written(topic_id=topic, partition_index=index) for topic, index in self._written()],
+            rooms=[Heartbeat.Room(directory_id=directory, size=size) for directory, size in self._rooms().items()],
         )
 
     def _handle_beat(self, answer: object) -> None:

@@ -12,8 +12,11 @@ the old ISR, or the reverse, it could commit records that it must not.
 
 from __future__ import annotations
 
+from collections import Counter
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from barnabas.broker.disk_space import roomiest
 from barnabas.broker.partition import Partition
 from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.metadata.records import ResourceType
@@ -29,10 +32,13 @@ if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
     from barnabas.metadata.topics import PartitionImage
     from barnabas.storage.log import PartitionLog
+    from barnabas.storage.log_directory import LogDirectory
 
 log = get_logger(__name__)
 
 _RETRY_SECONDS: Final = 1.0
+_SHARE_FOR_NEW: Final = 0.5
+_SHARE_FOR_COPY: Final = 0.9
 
 
 class ReplicaChanges:
@@ -43,6 +49,7 @@ class ReplicaChanges:
         self._delta: Final = delta
         self._image: Final = image
         self._broker_id: Final = manager.config.broker_id
+        self._copies: Final[Counter[LogDirectory]] = Counter()
 
     def apply(self) -> None:
         """Apply the whole delta."""
@@ -226,7 +233,8 @@ class ReplicaChanges:
             found.config = manager.log_config(topic)
             return found
         directory_id = state.directory(self._broker_id) or ZERO_UUID
-        return manager.logs.create(
+        is_copy = self._broker_id not in state.isr and (state.is_reassigning or self._broker_id in state.lost_replicas)
+        created = manager.logs.create(
             topic,
             state.index,
             state.topic_id,
@@ -234,7 +242,19 @@ class ReplicaChanges:
             manager.wall_clock_ms(),
             directory_id=directory_id,
             is_new=self._is_new(state),
+            with_room=partial(self._with_room, is_copy=is_copy),
         )
+        self._copies[manager.logs.directory_of(created)] += is_copy
+        return created
+
+    def _with_room(self, directories: list[LogDirectory], *, is_copy: bool) -> list[LogDirectory]:
+        """The best directories for a new log. A copy of another broker's replica may be large, so it gets the most
+        room, shared with the other copies that begin now.
+        """
+        rooms = self._manager.disk_space.offered(directories)
+        if is_copy:
+            return roomiest({each: room / (1 + self._copies[each]) for each, room in rooms.items()}, _SHARE_FOR_COPY)
+        return roomiest(rooms, _SHARE_FOR_NEW)
 
     def _is_new(self, state: PartitionImage) -> bool:
         """Whether this broker never had a replica of the partition, so that no directory has a log of it."""

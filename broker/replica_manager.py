@@ -167,6 +167,18 @@ class ReplicaManager:
         state = topics.partition(*partition.key) if topics.moving else None
         return 0 if state is None or replica_id not in state.adding_replicas else state.balancer_rate
 
+    def may_replicate(self, partition: Partition, size: int) -> bool:
+        """Whether a follower may write this many bytes. One that is still moving here must leave more room."""
+        topics, me = self.metadata.image.topics, self.config.broker_id
+        state = topics.partition(*partition.key) if topics.moving else None
+        if state is not None and me in state.adding_replicas and me not in state.isr:
+            return self.disk_space.may_copy(partition.log.disk, size)
+        return self.disk_space.may_write(partition.log.disk, size)
+
+    def rooms(self) -> dict[bytes, int]:
+        """The room for more replicas in each log directory that works, by its id."""
+        return {each.directory_id: room for each, room in self.disk_space.offered(self.logs.online).items()}
+
     # Finding replicas
 
     def find(self, topic: TopicKey, index: int) -> Partition:

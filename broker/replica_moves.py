@@ -2,6 +2,7 @@
 
 A move copies the log while it is being written and read. When little is left, the rest is copied between two requests,
 and the copy replaces the log (`storage/future_log.py`). The replica, its role and its waiting requests are unaffected.
+A move that does not fit on its target is refused. If the room runs out later, the move is given up.
 All work that waits for a disk runs in threads.
 """
 
@@ -60,9 +61,27 @@ class ReplicaMoves:
         return directory
 
     def move(self, partition: Partition, target: LogDirectory) -> None:
-        """Move the replica to `target`. This cancels any move of it to another directory."""
+        """Move the replica to `target`. This cancels any move of it to another directory. WireError if the replica
+        does not fit there, together with those that are on their way.
+        """
         if partition.error:
             raise WireError(partition.error)
+        if self._manager.logs.directory_of(partition.log) is not target and self._targets.get(partition) is not target:
+            self.check_room(target, partition.log.size)
+        self._enqueue(partition, target)
+
+    def check_room(self, target: LogDirectory, size: int) -> None:
+        """Raise WireError unless the directory has room for one more replica of this size."""
+        promised = sum(
+            each.log.size - copied for each, place, copied, _ in self.futures() if place is target and not each.error
+        )
+        needed = max(promised + size, 1)
+        room = self._manager.disk_space.copy_room(target.disk, needed=needed)
+        if room < needed:
+            log.warning("no room to move a replica", target=target.path, needed_bytes=needed, room_bytes=room)
+            raise WireError(ErrorCode.KAFKA_STORAGE_ERROR)
+
+    def _enqueue(self, partition: Partition, target: LogDirectory) -> None:
         self._targets.pop(partition, None)
         if self._manager.logs.directory_of(partition.log) is not target:
             self._targets[partition] = target
@@ -100,7 +119,7 @@ class ReplicaMoves:
                 topic, index = partition_of(name) or ("", -1)
                 known = manager.by_name.get(topic, {}).get(index)
                 if known is not None and not known.error and known.topic_id.hex() in folder:
-                    self.move(known, directory)
+                    self._enqueue(known, directory)
 
     async def _move(self, partition: Partition, target: LogDirectory) -> None:
         manager = self._manager
@@ -149,13 +168,29 @@ class ReplicaMoves:
         while self._goes_on(partition, future):
             records = future.next_records(_CHUNK_BYTES)
             if records is not None:
-                if not manager.disk_space.may_write(target.disk, records.size):
-                    await trio.sleep(_FULL_SECONDS)
-                    continue
+                if not self._take_room(partition, future, records.size):
+                    return False
                 await self._threads(partial(future.append, records, manager.wall_clock_ms()))
                 await self._heed_limit(partition, target, records.size)
             if (records is None or records.size < _CHUNK_BYTES) and await self._change_over(partition, future):
                 return True
+        return False
+
+    def _take_room(self, partition: Partition, future: FutureLog, size: int) -> bool:
+        """Count these bytes as written, or give up the move if the rest of the log no longer fits."""
+        space, target = self._manager.disk_space, future.target
+        needed = max(partition.log.size - future.size, size)
+        room = space.copy_room(target.disk, needed=needed)
+        if room >= needed and space.may_write(target.disk, size):
+            return True
+        del self._targets[partition]
+        log.error(
+            "replica not moved, because the target has no room for it",
+            replica=f"{partition.topic}-{partition.index}",
+            target=target.path,
+            needed_bytes=needed,
+            room_bytes=room,
+        )
         return False
 
     def _goes_on(self, partition: Partition, future: FutureLog) -> bool:

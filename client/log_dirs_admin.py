@@ -14,6 +14,8 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.log_dirs import LogDirsAnswer, LogDirsQuestion
 from barnabas.protocol.messages.alter_replica_log_dirs import AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse
 
+_NO_ROOM = "The target directory has no room for the replica, or one of the two directories is offline."
+
 
 async def describe_log_dirs(
     cluster: Cluster, brokers: Iterable[int], *, wall_clock: Callable[[], float] = time.time
@@ -66,7 +68,9 @@ async def move_replicas(
     answer = await cluster.ask(message, AlterReplicaLogDirsResponse, broker=broker)
     return {
         (topic.topic_name, p.partition_index): BrokerError(
-            p.error_code, f"{topic.topic_name}-{p.partition_index} on broker {broker}"
+            p.error_code,
+            f"{topic.topic_name}-{p.partition_index} on broker {broker}",
+            _NO_ROOM if p.error_code == ErrorCode.KAFKA_STORAGE_ERROR else None,
         )
         if p.error_code
         else None

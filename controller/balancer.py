@@ -144,7 +144,7 @@ class Balancer:
         if records := self._stuck(state, brokers):
             return records, BalancerDecision(
                 "balancer takes moves back",
-                "they cannot finish, because a target broker or its disk is gone or drained",
+                "they cannot finish, because a target broker or its disk is gone, drained or full",
                 tuple(_text(topics, (record.topic_id, record.partition_id), record.replicas) for record in records),
             )
         moving = [*_moving(topics)]
@@ -169,7 +169,8 @@ class Balancer:
         records = []
         for partition in _moving(state.image.topics):
             targets = set(arriving_replicas(partition))
-            if partition.balancer_rate and targets & (brokers.leaving | partition.lost_replicas):
+            full = {each for each in targets.difference(partition.isr) if state.loads.is_out_of_room(each, partition)}
+            if partition.balancer_rate and targets & (brokers.leaving | partition.lost_replicas | full):
                 try:
                     record = undone(state, partition, cancelled=False)
                 except WireError:
@@ -201,6 +202,7 @@ class Balancer:
                 capacity=loads.capacity(broker_id),
                 takes=broker_id in brokers.taking,
                 leaves=broker_id in brokers.leaving,
+                rooms=loads.rooms(registered[broker_id]) if broker_id in registered else None,
             )
             for broker_id in sorted({*registered, *brokers.gone})
         ]

@@ -39,6 +39,7 @@ def handle_broker_heartbeat(
     caught_up = request.current_metadata_offset >= broker.epoch
     change = _wanted(state, broker, request, caught_up)
     state.heartbeats.heard(broker.id, request.current_metadata_offset, context.now)
+    state.loads.heard_rooms(broker.id, request.rooms if isinstance(request, Heartbeat) else ())
     if change is not None:
         records = [*change(state, broker.id)]
     else:

@@ -1,7 +1,8 @@
 """The load that brokers report with their heartbeats, which the balancer uses for its decisions.
 
 It is not replicated. A new active controller asks every broker at its first heartbeat, and the balancer waits until all
-have answered. `protocol/broker_load.py` shows how a report comes in parts.
+have answered. `protocol/broker_load.py` shows how a report comes in parts. The room in each log directory comes
+with every heartbeat, even if the balancer is off.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from barnabas.protocol.broker_load import NOTHING_WANTED
 from barnabas.protocol.dataclass import dataclass
 
 if TYPE_CHECKING:
+    from barnabas.metadata.cluster import BrokerRegistration
     from barnabas.metadata.topics import PartitionImage, PartitionKey
     from barnabas.protocol.broker_load import Heartbeat
 
@@ -42,10 +44,11 @@ class BrokerLoads:
         """The last complete report of each broker."""
         self._arriving: dict[int, _Report] = {}
         self._next: dict[int, float] = {}
+        self._rooms: dict[int, dict[bytes, int]] = {}
 
     def clear(self) -> None:
         """Forget every broker."""
-        for known in (self._reports, self._arriving, self._next):
+        for known in (self._reports, self._arriving, self._next, self._rooms):
             known.clear()
 
     def forget(self, broker_id: int) -> None:
@@ -53,6 +56,25 @@ class BrokerLoads:
         self._reports.pop(broker_id, None)
         self._arriving.pop(broker_id, None)
         self._next.pop(broker_id, None)
+        self._rooms.pop(broker_id, None)
+
+    def heard_rooms(self, broker_id: int, rooms: Iterable[Heartbeat.Room]) -> None:
+        """Note the room in a broker's log directories."""
+        self._rooms[broker_id] = {each.directory_id: max(each.size, 0) for each in rooms}
+
+    def rooms(self, broker: BrokerRegistration) -> tuple[int, ...] | None:
+        """The bytes that more replicas may take in each directory that is not cordoned. None if unknown."""
+        rooms = self._rooms.get(broker.id, {})
+        return tuple(size for directory, size in rooms.items() if directory not in broker.cordoned) or None
+
+    def is_full(self, broker: BrokerRegistration) -> bool:
+        """Whether the broker has said that it has no room for another replica."""
+        rooms = self.rooms(broker)
+        return rooms is not None and not any(rooms)
+
+    def is_out_of_room(self, broker_id: int, partition: PartitionImage) -> bool:
+        """Whether the broker has said that the directory of its replica has no room for copies."""
+        return self._rooms.get(broker_id, {}).get(partition.directory(broker_id) or b"") == 0
 
     def heard(self, broker_id: int, part: Heartbeat.LoadPart | None, now: float) -> int:
         """A heartbeat has arrived, perhaps with a part of a report.

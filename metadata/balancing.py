@@ -12,6 +12,9 @@ The aims, the most important first:
 3. Each broker has its fair share of bytes, traffic and replicas. `fair_shares.py` says what is fair.
 4. Each broker leads as many partitions as the others, with the same total traffic.
 
+No replica goes to a broker whose disks have no room for it. Room that the plan itself frees does not count, because a
+replica is deleted only after its move.
+
 Aims 3 and 4 leave each broker some tolerance. For the first three, replicas are copied (`replica_balance.py`), and only
 as many as are needed. The fourth never copies anything (`leader_balance.py`).
 
@@ -51,6 +54,8 @@ class BrokerLoad:
     """Whether it may get replicas: it is not fenced, and not all its log directories are cordoned."""
     leaves: bool = False
     """Whether it is to be emptied. Then it takes nothing."""
+    rooms: tuple[int, ...] | None = None
+    """The bytes that more replicas may take in each of its log directories. None if unknown."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,8 +92,8 @@ def balance(
     stops the plan after this many partitions that copy data. Repeated limited plans reach the same aims. An exchange of
     two replicas is one step, and may exceed the limit by one partition. Pure leader changes do not count.
 
-    The number of replicas never changes. If there are too few brokers to empty one, its replicas stay: `stranded` says
-    which.
+    The number of replicas never changes. If the other brokers are too few or too full to empty one, its replicas stay:
+    `stranded` says which.
     """
     allowed = tolerance or Tolerance()
     loads = sorted(partitions, key=lambda partition: partition.key)
@@ -113,11 +118,17 @@ def stranded(brokers: Iterable[BrokerLoad], partitions: Iterable[PartitionLoad[K
     takers = {broker.id for broker in listed if broker.takes and not broker.leaves}
     staying = {broker.id for broker in listed if not broker.leaves}
     found: dict[K, str] = {}
-    for partition in partitions:
+    loads = sorted(partitions, key=lambda partition: partition.key)
+    draft = _draft(listed, loads, frozenset(), None)
+    if takers and not all(staying.issuperset(partition.replicas) for partition in loads):
+        ReplicaBalance(draft, Tolerance()).empty_leaving_brokers()
+    for partition, planned in zip(loads, draft.replicas, strict=True):
         usable = takers | staying.intersection(partition.replicas)
         if len(usable) < len(partition.replicas):
             needed = len(partition.replicas)
             found[partition.key] = f"{needed} replicas need {needed} brokers, and only {len(usable)} can have them"
+        elif not staying.issuperset(planned):
+            found[partition.key] = f"no other broker has room for {partition.size} bytes"
     return found
 
 
@@ -138,4 +149,5 @@ def _draft(
         rates=[round(load.rate) for load in loads],
         fixed=frozenset(number for number, load in enumerate(loads) if load.key in fixed),
         limit=limit,
+        rooms={broker.id: broker.rooms for broker in listed if broker.rooms},
     )

@@ -3,7 +3,7 @@
 The aims, the most important first: the replicas of a partition are in different racks, if there are racks. Unfenced
 brokers are preferred. Leaders and replicas are spread evenly over brokers. Partitions do not all share the same sets of
 brokers. Two things are required: no broker has two replicas of a partition, and the first replica, which becomes the
-leader, is on an unfenced broker.
+leader, is on an unfenced broker. Brokers with full disks get no replicas if the others meet the first two aims as well.
 
 The placement is striped. The brokers that may lead form a ring, with neighbours in different racks, and each partition
 takes the next one as its leader. For the other replicas the racks form a ring that starts one rack later for each
@@ -45,6 +45,8 @@ class UsableBroker:
     id: int
     rack: str | None
     fenced: bool
+    is_full: bool = False
+    """Whether its disks have no room for another replica."""
 
 
 class _Circle(Generic[_T]):
@@ -148,8 +150,20 @@ def place_replicas(
     """
     usable = list(brokers)
     _check(usable, replication_factor)
+    usable = _with_room(usable, replication_factor)
     stripes = _Stripes(usable, random)
     return [stripes.place(replication_factor) for _ in range(partitions)]
+
+
+def _with_room(brokers: list[UsableBroker], replication_factor: int) -> list[UsableBroker]:
+    """Leave out full brokers, unless that costs a partition a rack or an unfenced replica."""
+    roomy = [broker for broker in brokers if not broker.is_full]
+
+    def spread(among: list[UsableBroker]) -> list[int]:
+        counts = (len(among), sum(not each.fenced for each in among), len({each.rack for each in among}))
+        return [min(count, replication_factor) for count in counts]
+
+    return roomy if spread(roomy) == spread(brokers) else brokers
 
 
 def _check(brokers: list[UsableBroker], replication_factor: int) -> None:

@@ -16,6 +16,7 @@ class PlacementDraft:
         "_copied",
         "_limit",
         "_racks_of_takers",
+        "_rooms",
         "before",
         "changed",
         "fixed",
@@ -38,7 +39,10 @@ class PlacementDraft:
         rates: Sequence[int],
         fixed: frozenset[int],
         limit: int | None,
+        rooms: Mapping[int, Sequence[int]] | None = None,
     ) -> None:
+        self._rooms: Final = {broker: list(each) for broker, each in (rooms or {}).items()}
+        """The bytes that are left in each log directory of the brokers whose room is known."""
         self.racks: Final = racks
         self.takers: Final = takers
         self.staying: Final = staying
@@ -62,8 +66,15 @@ class PlacementDraft:
         """Whether the limit allows copying another partition, or the plan already copies this one."""
         return self._limit is None or len(self._copied) < self._limit or number in self._copied
 
+    def fits(self, number: int, broker: int) -> bool:
+        """Whether one of the broker's log directories has room for a replica of the partition."""
+        rooms = self._rooms.get(broker)
+        return rooms is None or broker in self.before[number] or max(rooms) > self.sizes[number]
+
     def replace(self, number: int, old: int, new: int) -> None:
         """A replica moves to a broker that has none yet, and leads there if it led before."""
+        if (rooms := self._rooms.get(new)) is not None and new not in self.before[number]:
+            rooms[rooms.index(max(rooms))] -= self.sizes[number]
         self.replicas[number] = tuple(new if each == old else each for each in self.replicas[number])
         self.changed[number] = None
         self._copied.add(number)
@@ -80,9 +91,9 @@ class PlacementDraft:
         }
 
     def may_replace(self, number: int, old: int, new: int) -> bool:
-        """Whether the new broker has no replica of the partition, and the partition loses no rack by the move."""
+        """Whether the new broker has room and no replica of the partition, and the partition loses no rack."""
         replicas = self.replicas[number]
-        if new in replicas:
+        if new in replicas or not self.fits(number, new):
             return False
         racks = self.racks
         left, gained = racks[old], racks[new]

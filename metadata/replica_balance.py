@@ -81,6 +81,8 @@ class ReplicaBalance:
                 times = Counter(draft.racks.get(each) for each in replicas)
                 if len(times) == len(replicas) or racks <= times.keys():
                     break
+                if not any(draft.racks[each] not in times and draft.fits(number, each) for each in draft.takers):
+                    break
                 doubled = [each for each in replicas if each in self._loads and times[draft.racks[each]] > 1]
                 if not doubled:
                     break
@@ -89,7 +91,7 @@ class ReplicaBalance:
     def _place(self, number: int, old: int, racks: set[str | None]) -> None:
         """Move a replica to the least loaded broker, if possible in none of these racks."""
         replicas = self._draft.replicas[number]
-        free = [broker for broker in self._loads if broker not in replicas]
+        free = [broker for broker in self._loads if broker not in replicas and self._draft.fits(number, broker)]
         if free:
             best = min(free, key=lambda each: (self._draft.racks[each] in racks, self._crowding(each, number), each))
             self._replace(number, old, best)

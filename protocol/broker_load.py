@@ -6,7 +6,8 @@ broker may lead 10,000 partitions, so it sends them in parts, one with each hear
     answer     load_from=0        load_from=1000       load_from=-1: no more for now
     heartbeat          partitions 0-999     partitions 1000-1420, complete
 
-A heartbeat also names the blank partitions that have got their first record (`broker/first_records.py`).
+A heartbeat also names the blank partitions that have got their first record (`broker/first_records.py`), and says
+how much room each log directory has for more replicas.
 
 These are tagged fields with numbers far above those that Apache Kafka gives out. A node that does not know them skips
 them: an older broker sends no load, and an older controller never asks for it.
@@ -42,11 +43,12 @@ class HeartbeatAnswer(BrokerHeartbeatResponse):
 class Heartbeat(BrokerHeartbeatRequest):
     """See the module. `load` is None if the controller did not ask for it. `written` is None from older brokers."""
 
-    __slots__ = ("load", "written")
+    __slots__ = ("load", "rooms", "written")
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         *BrokerHeartbeatRequest.FIELDS,
         ("load", "LoadPart", _ALL, _ALL, _ALL, _FIRST_TAG, None, True, True),
         ("written", "[]Written", _ALL, _ALL, _ALL, _FIRST_TAG + 1, None, True, True),
+        ("rooms", "[]Room", _ALL, None, _ALL, _FIRST_TAG + 2, (), True, True),
     )
     ANSWER: ClassVar[type[ResponseMessage] | None] = HeartbeatAnswer
 
@@ -100,6 +102,19 @@ class Heartbeat(BrokerHeartbeatRequest):
             self.capacity = capacity
             self.topics = list(topics)
 
+    class Room(Struct):
+        """The bytes that more replicas may take in a log directory."""
+
+        __slots__ = ("directory_id", "size")
+        FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
+            ("directory_id", "uuid", _ALL, None, None, -1, bytes(16), False, True),
+            ("size", "int64", _ALL, None, None, -1, 0, False, True),
+        )
+
+        def __init__(self, *, directory_id: bytes = bytes(16), size: int = 0) -> None:
+            self.directory_id = directory_id
+            self.size = size
+
     class Written(Struct):
         """A partition that has records, although the metadata says that it is blank."""
 
@@ -113,7 +128,15 @@ class Heartbeat(BrokerHeartbeatRequest):
             self.topic_id = topic_id
             self.partition_index = partition_index
 
-    def __init__(self, *, load: LoadPart | None = None, written: list[Written] | None = None, **fields: Any) -> None:
+    def __init__(
+        self,
+        *,
+        load: LoadPart | None = None,
+        written: list[Written] | None = None,
+        rooms: Iterable[Room] = (),
+        **fields: Any,
+    ) -> None:
         super().__init__(**fields)
         self.written = written
+        self.rooms = list(rooms)
         self.load = load

@@ -1,5 +1,5 @@
-"""Barnabas' additions to DescribeLogDirs: the broker's clock, the logs that it has set aside, and the directories that
-are too full to take records.
+"""Barnabas' additions to DescribeLogDirs: the broker's clock, the logs that it has set aside, the directories that are
+too full to take records, and the room that each has for more replicas.
 
 These are tagged fields with numbers far above those that Apache Kafka gives out: its clients skip them, and its brokers
 leave them out.
@@ -18,14 +18,17 @@ _FIRST_TAG: Final = 10_000
 
 
 class LogDirsAnswer(DescribeLogDirsResponse):
-    """See the module. `now_ms` is the broker's clock when it answered, -1 if it did not say."""
+    """See the module. `now_ms` is the broker's clock when it answered, -1 if it did not say. `rooms` has a
+    number of bytes for each of `results`, or none.
+    """
 
-    __slots__ = ("almost_full", "now_ms", "set_aside")
+    __slots__ = ("almost_full", "now_ms", "rooms", "set_aside")
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         *DescribeLogDirsResponse.FIELDS,
         ("now_ms", "int64", _FLEXIBLE, None, _FLEXIBLE, _FIRST_TAG, -1, True, True),
         ("set_aside", "[]SetAsideLog", _FLEXIBLE, None, _FLEXIBLE, _FIRST_TAG + 1, (), True, True),
         ("almost_full", "[]string", _FLEXIBLE, None, _FLEXIBLE, _FIRST_TAG + 2, (), True, True),
+        ("rooms", "[]int64", _FLEXIBLE, None, _FLEXIBLE, _FIRST_TAG + 3, (), True, True),
     )
 
     class SetAsideLog(Struct):
@@ -49,12 +52,14 @@ class LogDirsAnswer(DescribeLogDirsResponse):
         now_ms: int = -1,
         set_aside: Iterable[SetAsideLog] = (),
         almost_full: Iterable[str] = (),
+        rooms: Iterable[int] = (),
         **fields: Any,
     ) -> None:
         super().__init__(**fields)
         self.now_ms = now_ms
         self.set_aside = list(set_aside)
         self.almost_full = list(almost_full)
+        self.rooms = list(rooms)
 
 
 class LogDirsQuestion(DescribeLogDirsRequest):

@@ -224,15 +224,16 @@ class LogManager:
         *,
         directory_id: bytes = ZERO_UUID,
         is_new: bool = True,
+        with_room: Callable[[list[LogDirectory]], list[LogDirectory]] = list,
     ) -> PartitionLog:
         """Create an empty log: in the directory that was chosen for it (`prefer`), or else in that with `directory_id`,
-        or else in the one with the fewest logs.
+        or else in the one with the fewest logs among those that `with_room` selects.
 
         `is_new` is False if there may be an older log. Then it may be in a directory that is offline. Raises
         StorageError, and the directory in the error must go offline.
         """
         key = (topic, partition)
-        directory = self._choose(key, directory_id, is_new=is_new)
+        directory = self._choose(key, directory_id, with_room, is_new=is_new)
         is_left = self._left.get(key) is directory
         if is_left:
             del self._left[key]
@@ -259,7 +260,14 @@ class LogManager:
         if len(self._preferred) > _MOST_PREFERRED:
             del self._preferred[next(iter(self._preferred))]
 
-    def _choose(self, key: TopicPartition, directory_id: bytes, *, is_new: bool) -> LogDirectory:
+    def _choose(
+        self,
+        key: TopicPartition,
+        directory_id: bytes,
+        with_room: Callable[[list[LogDirectory]], list[LogDirectory]],
+        *,
+        is_new: bool,
+    ) -> LogDirectory:
         online = self.online
         if not online:
             raise StorageError("log.dirs", "", OSError(0, "no log directory is online"))
@@ -272,8 +280,8 @@ class LogManager:
                 return directory
         if not is_new and offline is not None:
             raise StorageError("log.dirs", "", OSError(0, f"the log may be in {offline.path}, which is offline"))
-        open_ones = [directory for directory in online if not directory.cordoned]
-        return min(open_ones or online, key=lambda directory: directory.logs)
+        open_ones = [directory for directory in online if not directory.cordoned] or online
+        return min(with_room(open_ones) if len(open_ones) > 1 else open_ones, key=lambda directory: directory.logs)
 
     def cordon(self, listed: Iterable[str]) -> None:
         """Keep new logs out of the directories with these paths, or out of all ("*")."""

@@ -3,6 +3,8 @@
 The answer says whether the move begins; DescribeLogDirs shows its progress. A broker that has no replica of the
 partition yet answers REPLICA_NOT_AVAILABLE, or UNKNOWN_TOPIC_OR_PARTITION if there is no such partition. In both cases
 it remembers the directory until it creates the replica or stops.
+
+A directory without room for the replica gets KAFKA_STORAGE_ERROR, which is what a full disk leads to in Apache Kafka.
 """
 
 from __future__ import annotations
@@ -64,6 +66,7 @@ class AlterReplicaLogDirsHandler:
             try:
                 partition = self._manager.find(topic, index)
             except WireError as error:
+                self._moves.check_room(target, 0)
                 self._manager.logs.prefer(topic, index, target)
                 if error.code != ErrorCode.NOT_LEADER_OR_FOLLOWER:
                     raise

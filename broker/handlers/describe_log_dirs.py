@@ -72,6 +72,10 @@ class DescribeLogDirsHandler:
                 for each in found
             ],
             almost_full=[path for path, (space, _) in looks.items() if self._replicas.disk_space.is_full(*space)],
+            rooms=[
+                self._replicas.disk_space.copy_room_of(*looks[each.path][0]) if each.path in looks else 0
+                for each in self._replicas.logs.directories
+            ],
         )
 
     def _result(

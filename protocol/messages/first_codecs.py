@@ -997,6 +997,7 @@ def run(buf, p, end):
     m.cordoned_log_dirs = None
     m.load = None
     m.written = None
+    m.rooms = []
     m.broker_id, m.broker_epoch, m.current_metadata_offset, m.want_fence, m.want_shut_down, t1 = unpack_from_i_q_q_t_t_B(buf, p)
     p += 23
     if t1:
@@ -1106,6 +1107,25 @@ def run(buf, p, end):
                         if t33:
                             p = skip_tags(buf, p - 1, end)
                         a29.append(e31)
+            elif k2 == 10002:
+                n34 = buf[p]
+                p += 1
+                if n34 > 127:
+                    n34, p = uvarint(buf, p - 1)
+                if n34 <= 0:
+                    raise Invalid(f'length {n34 - 1} of a field that is never null')
+                else:
+                    n34 -= 1
+                    if n34 * 25 > end - p:
+                        raise Invalid(f'{n34} elements announced, {end - p} bytes left')
+                    m.rooms = a35 = []
+                    for i36 in range(n34):
+                        e37 = s38 = new(C17)
+                        s38.directory_id, s38.size, t39 = unpack_from_16s_q_B(buf, p)
+                        p += 25
+                        if t39:
+                            p = skip_tags(buf, p - 1, end)
+                        a35.append(e37)
             else:
                 p = q4
             if p != q4:
@@ -1113,7 +1133,7 @@ def run(buf, p, end):
     return m, p
 
 
-FIRST_CODECS['decode Heartbeat v2'] = run.__code__, {'C5': '', 'C9': 'LoadPart', 'C11': 'TopicLoad', 'C13': 'PartitionLoad', 'C15': 'Written'}
+FIRST_CODECS['decode Heartbeat v2'] = run.__code__, {'C5': '', 'C9': 'LoadPart', 'C11': 'TopicLoad', 'C13': 'PartitionLoad', 'C15': 'Written', 'C17': 'Room'}
 
 def run(m, out, parts):
     out += pack_i_q_q_t_t(m.broker_id, m.broker_epoch, m.current_metadata_offset, m.want_fence, m.want_shut_down)
@@ -1121,98 +1141,116 @@ def run(m, out, parts):
     t2 = m.cordoned_log_dirs is not None
     t3 = m.load is not None
     t4 = m.written is not None
-    if t1 or t2 or t3 or t4:
-        out += uvarint(t1 + t2 + t3 + t4)
+    t5 = (m.rooms is None or len(m.rooms) != 0)
+    if t1 or t2 or t3 or t4 or t5:
+        out += uvarint(t1 + t2 + t3 + t4 + t5)
         if t1:
-            o5 = bytearray()
-            a6 = m.offline_log_dirs
-            n7 = len(a6)
-            if n7 < 127:
-                o5.append(n7 + 1)
+            o6 = bytearray()
+            a7 = m.offline_log_dirs
+            n8 = len(a7)
+            if n8 < 127:
+                o6.append(n8 + 1)
             else:
-                o5 += uvarint(n7 + 1)
-            for e8 in a6:
-                u9 = e8
-                if len(u9) != 16:
-                    raise ValueError(f'uuid of {len(u9)} bytes')
-                o5 += pack_16s(u9)
+                o6 += uvarint(n8 + 1)
+            for e9 in a7:
+                u10 = e9
+                if len(u10) != 16:
+                    raise ValueError(f'uuid of {len(u10)} bytes')
+                o6 += pack_16s(u10)
             out += uvarint(0)
-            out += uvarint(len(o5))
-            out += o5
+            out += uvarint(len(o6))
+            out += o6
         if t2:
-            o10 = bytearray()
-            a11 = m.cordoned_log_dirs
-            if a11 is None:
-                n12 = -1
-                a11 = ()
+            o11 = bytearray()
+            a12 = m.cordoned_log_dirs
+            if a12 is None:
+                n13 = -1
+                a12 = ()
             else:
-                n12 = len(a11)
-            if n12 < 127:
-                o10.append(n12 + 1)
+                n13 = len(a12)
+            if n13 < 127:
+                o11.append(n13 + 1)
             else:
-                o10 += uvarint(n12 + 1)
-            for e13 in a11:
-                u14 = e13
-                if len(u14) != 16:
-                    raise ValueError(f'uuid of {len(u14)} bytes')
-                o10 += pack_16s(u14)
+                o11 += uvarint(n13 + 1)
+            for e14 in a12:
+                u15 = e14
+                if len(u15) != 16:
+                    raise ValueError(f'uuid of {len(u15)} bytes')
+                o11 += pack_16s(u15)
             out += uvarint(1)
-            out += uvarint(len(o10))
-            out += o10
+            out += uvarint(len(o11))
+            out += o11
         if t3:
-            o15 = bytearray()
+            o16 = bytearray()
             if m.load is None:
-                o15.append(0)
+                o16.append(0)
             else:
-                s16 = m.load
-                a17 = s16.topics
-                n18 = len(a17)
-                o15 += pack_b_i_i_q(1, s16.start, s16.total, s16.capacity)
-                if n18 < 127:
-                    o15.append(n18 + 1)
+                s17 = m.load
+                a18 = s17.topics
+                n19 = len(a18)
+                o16 += pack_b_i_i_q(1, s17.start, s17.total, s17.capacity)
+                if n19 < 127:
+                    o16.append(n19 + 1)
                 else:
-                    o15 += uvarint(n18 + 1)
-                for e19 in a17:
-                    s20 = e19
-                    u21 = s20.topic_id
-                    if len(u21) != 16:
-                        raise ValueError(f'uuid of {len(u21)} bytes')
-                    a22 = s20.partitions
-                    n23 = len(a22)
-                    o15 += pack_16s(u21)
-                    if n23 < 127:
-                        o15.append(n23 + 1)
+                    o16 += uvarint(n19 + 1)
+                for e20 in a18:
+                    s21 = e20
+                    u22 = s21.topic_id
+                    if len(u22) != 16:
+                        raise ValueError(f'uuid of {len(u22)} bytes')
+                    a23 = s21.partitions
+                    n24 = len(a23)
+                    o16 += pack_16s(u22)
+                    if n24 < 127:
+                        o16.append(n24 + 1)
                     else:
-                        o15 += uvarint(n23 + 1)
-                    for e24 in a22:
-                        s25 = e24
-                        o15 += pack_i_q_q_x(s25.partition_index, s25.size, s25.rate)
-                    o15 += pack_x()
-                o15 += pack_x()
+                        o16 += uvarint(n24 + 1)
+                    for e25 in a23:
+                        s26 = e25
+                        o16 += pack_i_q_q_x(s26.partition_index, s26.size, s26.rate)
+                    o16 += pack_x()
+                o16 += pack_x()
             out += uvarint(10000)
-            out += uvarint(len(o15))
-            out += o15
+            out += uvarint(len(o16))
+            out += o16
         if t4:
-            o26 = bytearray()
-            a27 = m.written
-            if a27 is None:
-                n28 = -1
-                a27 = ()
+            o27 = bytearray()
+            a28 = m.written
+            if a28 is None:
+                n29 = -1
+                a28 = ()
             else:
-                n28 = len(a27)
-            if n28 < 127:
-                o26.append(n28 + 1)
+                n29 = len(a28)
+            if n29 < 127:
+                o27.append(n29 + 1)
             else:
-                o26 += uvarint(n28 + 1)
-            for e29 in a27:
-                s30 = e29
-                u31 = s30.topic_id
-                if len(u31) != 16:
-                    raise ValueError(f'uuid of {len(u31)} bytes')
-                o26 += pack_16s_i_x(u31, s30.partition_index)
+                o27 += uvarint(n29 + 1)
+            for e30 in a28:
+                s31 = e30
+                u32 = s31.topic_id
+                if len(u32) != 16:
+                    raise ValueError(f'uuid of {len(u32)} bytes')
+                o27 += pack_16s_i_x(u32, s31.partition_index)
             out += uvarint(10001)
-            out += uvarint(len(o26))
-            out += o26
+            out += uvarint(len(o27))
+            out += o27
+        if t5:
+            o33 = bytearray()
+            a34 = m.rooms
+            n35 = len(a34)
+            if n35 < 127:
+                o33.append(n35 + 1)
+            else:
+                o33 += uvarint(n35 + 1)
+            for e36 in a34:
+                s37 = e36
+                u38 = s37.directory_id
+                if len(u38) != 16:
+                    raise ValueError(f'uuid of {len(u38)} bytes')
+                o33 += pack_16s_q_x(u38, s37.size)
+            out += uvarint(10002)
+            out += uvarint(len(o33))
+            out += o33
     else:
         out.append(0)
     if out:
