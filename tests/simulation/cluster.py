@@ -56,7 +56,7 @@ class Node:
         self.host = host or host_of(node_id)
         self._rng = random.Random(f"{cluster.seed}/{self.host}")
         self.platters = {path: Platter(self._rng) for path in log_directories(settings)}
-        """Its disks, by the log directory that each is mounted at; the first holds the metadata log."""
+        """Its disks, by the log directory that each is mounted at; the metadata log begins on the first."""
         self.lives = 0
         self.handle: Any = None
         """Set while the node runs."""
@@ -114,6 +114,15 @@ class Node:
         self.platters.update((path, Platter(self._rng)) for path in paths)
         self._disks = self._mount()
         self.format(None)
+
+    def configure(self, changes: dict[str, str | None]) -> None:
+        """Edit its settings. A directory that they name for the first time is on a new disk, which is not formatted.
+        For a node that does not run.
+        """
+        self.settings = self.settings.changed(changes)
+        for path in log_directories(self.settings):
+            self.platters.setdefault(path, Platter(self._rng))
+        self._disks = self._mount()
 
     def sound_disks(self) -> AbstractContextManager[object]:
         """Whoever looks from outside meets no failure meanwhile."""
@@ -318,7 +327,7 @@ class Cluster:
         self.controllers = [node for node in self.nodes if node.is_controller]
         self.hosts = [node.host for node in self.nodes] + [f"client-{each}" for each in range(clients)]
         rng = random.Random(f"{seed}/format")
-        voters = VoterSet(
+        self.first_voters = voters = VoterSet(
             tuple(
                 Voter(
                     ReplicaKey(node.id, rng.randbytes(16)), (VoterEndpoint("CONTROLLER", node.host, CONTROLLER_PORT),)

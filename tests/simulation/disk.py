@@ -121,6 +121,8 @@ class Platter:
         self.failing: int | None = None
         self.free = ROOM
         """What the file system says; nothing takes any of it."""
+        self.size: int | None = None
+        """If set, the file system has this many bytes, and its files take their share."""
         self.holder: SimulatedDisk | None = None
         """The process that has locked the directory, or had it when it died."""
         self.random = random
@@ -384,6 +386,8 @@ class SimulatedDisk:
             _sync(self.platter.root)
 
     def space(self) -> tuple[int, int]:
+        if (size := self.platter.size) is not None:
+            return size, max(size - sum(len(inode.data) for _, inode in self.platter.files()), 0)
         return 2 * ROOM, self.platter.free
 
     def lock(self, name: str) -> SimulatedDisk:

@@ -27,6 +27,7 @@ _AFTER_RESET = 0.5
 """Seconds in which clients take in what they had been sent before the power went."""
 _POLL_SECONDS = 0.1
 _MORE_CHANCE = 0.5
+_OPERATOR_CHANCE = 0.15
 _LONGER = 2.0
 """By how much faults last longer in long runs."""
 _LONG_RUNS_PAUSE = 1.5
@@ -37,7 +38,14 @@ def kinds() -> dict[str, Fault]:
     """All kinds by name."""
     from tests.simulation import faults_syncs, faults_unclean
 
-    return {**first_kinds(), **more_kinds(), **faults_unclean.KINDS, **faults_syncs.KINDS}
+    return {**first_kinds(), **more_kinds(), **operators_kinds(), **faults_unclean.KINDS, **faults_syncs.KINDS}
+
+
+def operators_kinds() -> dict[str, Fault]:
+    """Changes that an operator makes, see `Plan.with_operator`."""
+    from tests.simulation.disk_changes import faults
+
+    return faults.KINDS
 
 
 def first_kinds() -> dict[str, Fault]:
@@ -116,6 +124,10 @@ class Plan:
         if rng.random() < _MORE_CHANCE:
             return replace(self, more=tuple(kind for kind in more_kinds() if rng.random() < _MORE_CHANCE))
         return self
+
+    def with_operator(self, rng: random.Random) -> Plan:
+        """In some seeds, an operator also changes log directories and unregisters brokers."""
+        return replace(self, more=(*self.more, *operators_kinds())) if rng.random() < _OPERATOR_CHANCE else self
 
     def stretched(self, pace: float) -> Plan:
         """For a long run: fewer in the same time, that last longer."""

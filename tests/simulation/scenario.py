@@ -137,6 +137,8 @@ class Scenario:
             drawn = replace(drawn, load=drawn.load.with_extremes(random.Random(f"{seed}/extremes")))
         if drawn.plan is not None:
             drawn = replace(drawn, plan=drawn.plan.with_more(random.Random(f"{seed}/more-faults")))
+        if drawn.plan is not None and extras is None:
+            drawn = replace(drawn, plan=drawn.plan.with_operator(random.Random(f"{seed}/operator")))
         load, pace = _with_extras(drawn.load, seed, extras), pace_of(seconds)
         if pace > 1:
             plan = None if drawn.plan is None else drawn.plan.stretched(pace)

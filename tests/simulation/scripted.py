@@ -26,6 +26,7 @@ def play(
     settings: Mapping[str, object],
     directories: int = 1,
     spares: int = 0,
+    both_roles: bool = False,
 ) -> None:
     """The script gets the nodes before they are started. Raises the first Violation, by itself."""
 
@@ -41,6 +42,7 @@ def play(
                 settings={"http.listener": "none", **settings},
                 directories=directories,
                 spares=spares,
+                both_roles=both_roles,
             )
             await script(cluster)
             nursery.cancel_scope.cancel()

@@ -6,11 +6,12 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Final
 
+import trio
 from tests.simulation.anatomy import replicas_of
 from tests.simulation.cluster import Cluster, Node
 from tests.simulation.scripted import play, until
 
-from barnabas.client.admin import Admin
+from barnabas.client.admin import BROKER, Admin
 from barnabas.client.admin_types import NewTopic
 from barnabas.client.producer import Producer
 
@@ -29,9 +30,22 @@ class Stage:
         self._producer = producer
 
     async def create(self, topic: str, *assignments: Sequence[int]) -> None:
-        (outcome,) = (await self.admin.create_topics([NewTopic(topic, assignments=assignments)])).values()
+        await self._create(NewTopic(topic, assignments=assignments), len(assignments))
+
+    async def create_anywhere(self, topic: str, partitions: int) -> None:
+        """The controller places the partitions, each with one replica."""
+        await self._create(NewTopic(topic, partitions, 1), partitions)
+
+    async def _create(self, topic: NewTopic, partitions: int) -> None:
+        (outcome,) = (await self.admin.create_topics([topic])).values()
         assert not isinstance(outcome, Exception), outcome
-        self.records.update({(topic, index): 0 for index in range(len(assignments))})
+        self.records.update({(topic.name, index): 0 for index in range(partitions)})
+        await until(lambda: self.cluster.newest_image.topics.by_name(topic.name) is not None, PATIENCE, "no topic")
+
+    async def cordon(self, *brokers: int) -> None:
+        for broker in brokers:
+            await self.admin.alter_configs(BROKER, {str(broker): {"cordoned.log.dirs": "*"}})
+            await trio.sleep(3.0)  # until its next heartbeat
 
     async def write(self, *places: Place, size: int = 1) -> None:
         """One record to each of these partitions, or to all."""

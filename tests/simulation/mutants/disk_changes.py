@@ -6,20 +6,117 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final
 
-from tests.simulation.disk_changes import blank
-from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
+from tests.simulation.disk_changes import blank, full_targets, layouts, unregistered
+from tests.simulation.mutants.mutant import Mutant, Patch, always, nothing, wrapped
 
-from barnabas.broker import first_records
+from barnabas.broker import first_records, log_directories, replica_changes
+from barnabas.broker.disk_space import DiskSpace
 from barnabas.broker.first_records import FirstRecords
 from barnabas.broker.partition import Partition
-from barnabas.controller import topics
+from barnabas.broker.replica_moves import ReplicaMoves
+from barnabas.controller import balancer, brokers, topics
+from barnabas.controller.broker_loads import BrokerLoads
+from barnabas.server import format as formatting
+from barnabas.server import metadata_home
+from barnabas.server.log_dirs import log_directories as listed_directories
 
 
 def _never_blank(original: Callable[..., Any], *args: Any) -> Any:
     return replace(original(*args), blank=False)
 
 
+def _first_directory(settings: Any, *_: Any, **__: Any) -> str:
+    return listed_directories(settings)[0]
+
+
+def _all(rooms: Any, share: float) -> list[Any]:
+    return list(rooms)
+
+
+def _none(*_: object) -> list[Any]:
+    return []
+
+
+def _nobody_is_gone(original: Callable[..., Any], *args: Any) -> Any:
+    return replace(original(*args), gone=frozenset())
+
+
 MUTANTS: Final = (
+    Mutant(
+        "a node looks for its metadata log only in the first directory",
+        (Patch(log_directories, "metadata_home", _first_directory),),
+        seed=1,
+        alone=layouts.run,
+        is_slow=True,
+    ),
+    Mutant(
+        "format looks for a metadata log only in the first directory",
+        (Patch(formatting, "metadata_home", _first_directory),),
+        seed=1,
+        alone=layouts.run,
+        is_slow=True,
+    ),
+    Mutant(
+        "a controller forgets the directory that its settings no longer list",
+        (Patch(metadata_home, "_dropped_home", nothing),),
+        seed=1,
+        alone=layouts.run,
+        is_slow=True,
+    ),
+    Mutant(
+        "a move to a disk that is too small is accepted",
+        (Patch(ReplicaMoves, "check_room", nothing),),
+        seed=1,
+        alone=full_targets.between_disks,
+    ),
+    Mutant(
+        "a move between disks goes on although the room is gone",
+        (Patch(ReplicaMoves, "_take_room", always),),
+        seed=1,
+        alone=full_targets.between_disks,
+    ),
+    Mutant(
+        "a new log goes to the directory with the fewest logs, however full",
+        (Patch(replica_changes, "roomiest", _all),),
+        seed=1,
+        alone=full_targets.new_replicas,
+    ),
+    Mutant(
+        "new partitions are placed on a full broker",
+        (Patch(BrokerLoads, "is_full", nothing),),
+        seed=1,
+        alone=full_targets.new_replicas,
+    ),
+    Mutant(
+        "a replica from another broker takes the room that producers need",
+        (Patch(DiskSpace, "may_copy", DiskSpace.may_write),),
+        seed=1,
+        alone=full_targets.between_brokers,
+    ),
+    Mutant(
+        "the balancer plans without looking at free space",
+        (Patch(BrokerLoads, "rooms", nothing),),
+        seed=1,
+        alone=full_targets.by_the_balancer,
+    ),
+    Mutant(
+        "the balancer waits for a move whose target has filled up",
+        (Patch(BrokerLoads, "is_out_of_room", nothing),),
+        seed=1,
+        alone=full_targets.taken_back,
+    ),
+    Mutant(
+        "an unregistered broker stays the leader of its partitions",
+        (Patch(brokers, "changes_after_unclean_shutdown", _none),),
+        seed=2,
+        alone=unregistered.run,
+    ),
+    Mutant(
+        "the balancer does not replace an unregistered broker",
+        (wrapped(balancer, "_brokers", _nobody_is_gone),),
+        seed=4,
+        alone=unregistered.run,
+    ),
     Mutant(
         "a partition that never had a record waits for an operator",
         (wrapped(topics, "partition_record", _never_blank),),
