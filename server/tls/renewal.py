@@ -42,6 +42,7 @@ _CLIENT_CERTIFICATES: Final = {
     "requested": ssl.CERT_OPTIONAL,
     "required": ssl.CERT_REQUIRED,
 }
+_OF_KEYSTORE: Final = ("ssl_certfile", "ssl_keyfile", "ssl_keystore_password", "ssl_key_password")
 _LOOK_SECONDS: Final = 1.0
 """The minimum time between two checks of the files."""
 _RETRY_SECONDS: Final = 30.0
@@ -60,9 +61,11 @@ class RenewedContext:
         self._retry_at = self._sessions_end = inf
         self._refusals: list[str] = []
         self.authorities: Authorities = _read_authorities(profile)
-        self.identity: Identity | None = _read_identity(profile, self.authorities)
-        if before is not None and before._why_not(profile, self.identity, self.authorities, is_request=False):
+        self.identity: Identity | None
+        if before is not None and before._stays(profile, self.authorities):
             self.identity, self._retry_at = before.identity, -inf  # the first connection tries again, and logs why not
+        else:
+            self.identity = _read_identity(profile, self.authorities)
         self._context, self.skipped = _build(profile, self.identity, self.authorities)
 
     def current(self) -> ssl.SSLContext:
@@ -88,6 +91,12 @@ class RenewedContext:
         authorities = _read_authorities(profile)
         if reason := self._why_not(profile, _read_identity(profile, authorities), authorities, is_request=True):
             raise profile.mistake("ssl_certfile", reason)
+
+    def _stays(self, profile: Profile, authorities: Authorities) -> bool:
+        """Whether the certificate in use outlasts a change of settings. A file that was refused stays refused."""
+        if all(profile.tls.get(name) == self._profile.tls.get(name) for name in _OF_KEYSTORE):
+            return self.identity is not None
+        return bool(self._why_not(profile, _read_identity(profile, authorities), authorities, is_request=False))
 
     def _why_not(
         self, profile: Profile, identity: Identity | None, authorities: Authorities, *, is_request: bool
