@@ -181,6 +181,8 @@ class BrokerDisks:
     clock: ClockReading | None = None
     almost_full: Sequence[str] = ()
     """The log directories that accept no records because they are low on space."""
+    rooms: Mapping[str, int] | None = field(default=None, compare=False)
+    """The bytes that more replicas may take in each log directory. None if the broker does not say."""
 
 
 @dataclass(frozen=True, slots=True)

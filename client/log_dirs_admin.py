@@ -31,8 +31,13 @@ async def describe_log_dirs(
         if answer.now_ms >= 0:
             clock = ClockReading(answer.now_ms / 1000 - after, answer.now_ms / 1000 - before)
         set_aside = [SetAsideLog(each.log_dir, each.folder, each.size) for each in answer.set_aside]
+        rooms = {result.log_dir: room for result, room in zip(answer.results, answer.rooms, strict=False)}
         return BrokerDisks(
-            [_described(result) for result in answer.results], set_aside, clock, tuple(answer.almost_full)
+            [_described(result) for result in answer.results],
+            set_aside,
+            clock,
+            tuple(answer.almost_full),
+            rooms or None,
         )
 
     return await for_each(brokers, ask)

@@ -128,7 +128,7 @@ def stranded(brokers: Iterable[BrokerLoad], partitions: Iterable[PartitionLoad[K
             needed = len(partition.replicas)
             found[partition.key] = f"{needed} replicas need {needed} brokers, and only {len(usable)} can have them"
         elif not staying.issuperset(planned):
-            found[partition.key] = f"no other broker has room for {partition.size} bytes"
+            found[partition.key] = "the other brokers' disks have no room"
     return found
 
 

@@ -63,7 +63,10 @@ async def look(admin: Admin, seconds: float) -> ClusterLoad:
     disks = await admin.describe_log_dirs(up) if seconds else before
     passed = trio.current_time() - then
     earlier, sizes = replica_sizes(before), replica_sizes(disks)
-    registered = {broker.node.id: _broker(broker, disks.get(broker.node.id)) for broker in brokers}
+    registered = {
+        broker.node.id: _broker(broker, disks.get(broker.node.id), _owed(broker.node.id, moving, sizes))
+        for broker in brokers
+    }
     named = {broker for topic in topics for partition in topic.partitions.values() for broker in partition.replicas}
     unregistered = frozenset(named.difference(registered))
     return ClusterLoad(
@@ -87,7 +90,25 @@ async def look(admin: Admin, seconds: float) -> ClusterLoad:
     )
 
 
-def _broker(broker: BrokerDescription, disks: BrokerDisks | ClientError | None) -> BrokerLoad:
+def _owed(broker: int, moving: Mapping[Place, OngoingReassignment], sizes: Sizes) -> int:
+    """The bytes that moves in progress have yet to copy to the broker."""
+    return sum(
+        max(sizes.get((each, place), 0) for each in move.replicas) - sizes.get((broker, place), 0)
+        for place, move in moving.items()
+        if broker in move.adding
+    )
+
+
+def _rooms(disks: BrokerDisks, owed: int) -> tuple[int, ...] | None:
+    """The room in each directory that takes replicas. Apache Kafka keeps nothing free, so all usable bytes count."""
+    usable = [each for each in disks.log_directories if each.error is None and not each.cordoned]
+    rooms = sorted((disks.rooms or {}).get(each.path, each.usable_bytes) for each in usable)
+    if not rooms or rooms[0] < 0:
+        return None
+    return (*rooms[:-1], max(rooms[-1] - owed, 0))
+
+
+def _broker(broker: BrokerDescription, disks: BrokerDisks | ClientError | None, owed: int) -> BrokerLoad:
     """A broker that is down or silent keeps its replicas. A broker whose directories are all cordoned is drained."""
     if not isinstance(disks, BrokerDisks):
         return BrokerLoad(broker.node.id, broker.node.rack, takes=False)
@@ -95,7 +116,9 @@ def _broker(broker: BrokerDescription, disks: BrokerDisks | ClientError | None) 
     cordoned = bool(working) and all(directory.cordoned for directory in working)
     known = [directory.total_bytes for directory in working if directory.total_bytes > 0]
     capacity = sum(known) if known and len(known) == len(working) else None
-    return BrokerLoad(broker.node.id, broker.node.rack, capacity, takes=not cordoned, leaves=cordoned)
+    return BrokerLoad(
+        broker.node.id, broker.node.rack, capacity, takes=not cordoned, leaves=cordoned, rooms=_rooms(disks, owed)
+    )
 
 
 def _partition(

@@ -36,6 +36,8 @@ class Movable(FakeAdmin):
     up: tuple[int, ...] = (1, 2, 3, 4)
     down: tuple[int, ...] = ()
     cordoned: set[int] = field(default_factory=set)
+    free: dict[int, int] = field(default_factory=dict)
+    rooms: dict[int, int] = field(default_factory=dict)
     source: str = "broker"
     """Where they were cordoned."""
 
@@ -54,7 +56,9 @@ class Movable(FakeAdmin):
                 if broker in each.replicas
             }
             cordoned = broker in self.cordoned
-            found[broker] = BrokerDisks([LogDirectoryDescription("/a", None, 100 * GB, GB, replicas, {}, cordoned)])
+            free = self.free.get(broker, 50 * GB)
+            directory = LogDirectoryDescription("/a", None, 100 * GB, free, replicas, {}, cordoned)
+            found[broker] = BrokerDisks([directory], rooms={"/a": self.rooms[broker]} if broker in self.rooms else None)
         return found
 
     async def describe_configs(self, kind: int, names: Iterable[str]) -> dict[str, list[ConfigValue] | BrokerError]:
@@ -141,6 +145,15 @@ def test_a_second_balance_has_nothing_to_do(run: Run, cluster: Movable) -> None:
     held = [broker for replicas in cluster.replicas() for broker in replicas]
     assert [held.count(broker) for broker in cluster.up] == [4, 4, 4, 4]
     assert balance(run, "--yes").out.splitlines()[-1] == "nothing to move: no move would make the cluster more even"
+
+
+def test_brokers_get_only_what_fits(run: Run, cluster: Movable) -> None:
+    """Broker 3 reports its free space as Apache Kafka does. Broker 4 has much, but must keep most of it free."""
+    cluster.add("t", *[partition(1, 2)] * 8)
+    cluster.free[3], cluster.rooms[4] = 5 * GB // 2, 3 * GB // 2
+    assert balance(run, "--yes", "--wait").code == 0
+    held = [broker for replicas in cluster.replicas() for broker in replicas]
+    assert (held.count(3), held.count(4)) == (2, 1)
 
 
 def test_a_limit_is_removed_again(run: Run, cluster: Movable) -> None:

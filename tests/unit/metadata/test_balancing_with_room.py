@@ -26,7 +26,7 @@ def test_a_broker_gets_only_what_fits_its_directories(rooms: tuple[int, ...] | N
 def test_a_drain_says_what_fits_nowhere() -> None:
     brokers = [BrokerLoad(1, leaves=True), BrokerLoad(2, rooms=(15 * GB,)), BrokerLoad(3, rooms=(15 * GB,))]
     assert sorted(move.after for move in balance(brokers, on_broker_1(3))) == [(2,), (3,)]
-    assert stranded(brokers, on_broker_1(3)) == {("t", 2): f"no other broker has room for {10 * GB} bytes"}
+    assert stranded(brokers, on_broker_1(3)) == {("t", 2): "the other brokers' disks have no room"}
 
 
 def test_replicas_stay_in_one_rack_if_the_other_is_full() -> None:
