@@ -18,6 +18,7 @@ from barnabas.client.errors import ConfigurationError
 Rule = Callable[[Any, str], Any]
 
 _LONGEST_SHOWN: Final = 80
+_MOST_WIRE_SECONDS: Final = (1 << 31) // 1000
 _SECRETS: Final = ("password", "user_info")
 
 
@@ -79,6 +80,20 @@ def positive_seconds(value: Any, name: str) -> float:
     """A duration above zero."""
     if (found := seconds(value, name)) <= 0:
         raise wrong(value, name, "above 0")
+    return found
+
+
+def wire_seconds(value: Any, name: str) -> float:
+    """A duration above zero that brokers are told, as ms in 32 bits."""
+    if (found := positive_seconds(value, name)) > _MOST_WIRE_SECONDS:
+        raise wrong(value, name, f"at most {_MOST_WIRE_SECONDS} seconds")
+    return found
+
+
+def interval(value: Any, name: str) -> float:
+    """A duration that may be zero."""
+    if (found := seconds(value, name)) < 0:
+        raise wrong(value, name, "at least 0")
     return found
 
 

@@ -13,6 +13,7 @@ from barnabas.client.arguments.rules import (
     anything,
     flag,
     function,
+    interval,
     mapping,
     number,
     optional,
@@ -21,6 +22,7 @@ from barnabas.client.arguments.rules import (
     several,
     text,
     whole,
+    wire_seconds,
 )
 
 
@@ -122,9 +124,12 @@ _BY_NAME: Final[Mapping[str, Rule]] = {
     "fetch_min_bytes": whole(0),
     "fetch_max_bytes": whole(0),
     "max_partition_fetch_bytes": whole(0),
-    "timeout": positive_seconds,
+    "timeout": wire_seconds,
+    "session_timeout": wire_seconds,
+    "max_poll_interval": wire_seconds,
+    "auto_commit_interval": interval,
     "request_timeout": positive_seconds,
-    "transaction_timeout": positive_seconds,
+    "transaction_timeout": wire_seconds,
     "url": lambda value, name: ",".join(texts(value, name)),
 }
 """Arguments for which the type does not say enough. A name may have its method's name in front."""

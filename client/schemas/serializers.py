@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Literal, TypeAlias
 
+from barnabas.client.arguments.checked import checked_settings
 from barnabas.client.errors import ConfigurationError, SerializationError
 from barnabas.client.schemas.formats import Format, format_of, schema_of, with_references, written_with
 from barnabas.client.schemas.framing import prefix
@@ -36,6 +37,7 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
 
     format: ClassVar[str | None] = None
 
+    @checked_settings
     def __init__(
         self,
         registry: SchemaRegistry | str,

@@ -14,6 +14,7 @@ from barnabas.client.admin import TOPIC, QuotaEntity
 from barnabas.client.arguments import nouns
 from barnabas.client.arguments.checked import methods_to_check
 from barnabas.client.blocking import Admin, Consumer, Producer
+from barnabas.client.schemas.deserializer import SchemaDeserializer
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.testing import embedded
 
@@ -125,6 +126,9 @@ async def async_function(_):
         (lambda: client.Consumer("a:1", enable_auto_commit="false"), "True or False"),
         (lambda: client.Consumer("a:1", group="g", topics="^orders.*"), "re.compile"),
         (lambda: client.Consumer("a:1").seek("t", 0, -1), "offset must be at least 0"),
+        (lambda: client.Consumer("a:1", max_poll_interval=float("inf")), "max_poll_interval must be at most"),
+        (lambda: SchemaDeserializer({"url": "http://a"}), "registry must be a SchemaRegistry or its URL"),
+        (lambda: client.Consumer("a:1", value_deserializer=SchemaDeserializer), "is the class"),
         (lambda: client.Consumer("a:1").pause("t"), "a topic and a partition"),
         (lambda: client.Cluster("a:1", request_timeout_ms=5), "did you mean 'request_timeout'"),
         (lambda: client.Admin("a:1", sasl_password=b"secret"), "sasl_password must be a string, not this bytes$"),
