@@ -41,6 +41,15 @@ class ConsumerRecord(Generic[K, V]):
     headers: list[tuple[str, bytes | None]]
 
 
+@dataclass(frozen=True, slots=True)
+class OffsetAndMetadata:
+    """A committed offset: that of the next record to read. A `leader_epoch` of -1 is unknown."""
+
+    offset: int
+    metadata: str = ""
+    leader_epoch: int = -1
+
+
 class EpochEnd(NamedTuple):
     """The end of the last epoch that is not later than the requested one."""
 

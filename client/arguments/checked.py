@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property, wraps
 from inspect import Parameter, iscoroutinefunction, isfunction, signature
 from typing import Any, Final, NamedTuple, TypeVar, cast
@@ -14,20 +14,24 @@ from barnabas.client.arguments.table import SECURITY, rule_for
 C = TypeVar("C", bound=type)
 Init = TypeVar("Init", bound=Callable[..., None])
 
+_NO_RULES: Final[Mapping[str, Rule]] = {}
 _FOR_EACH_RECORD: Final = ("send", "send_soon")
 """These use `records` instead, which is faster."""
 
 
-def checked_arguments(client: C) -> C:
-    """For a client's class: its methods get their arguments in plain form, or raise ConfigurationError."""
+def checked_arguments(client: C, own: Mapping[str, Rule] = _NO_RULES) -> C:
+    """For a client's class: its methods get their arguments in plain form, or raise ConfigurationError.
+
+    `own` has rules that the table lacks.
+    """
     for name, method in list(methods_to_check(client)):
-        setattr(client, name, _checked(method))
+        setattr(client, name, _checked(method, own))
     return client
 
 
-def checked_settings(init: Init) -> Init:
+def checked_settings(init: Init, own: Mapping[str, Rule] = _NO_RULES) -> Init:
     """The same for a constructor alone."""
-    return cast("Init", _checked(init))
+    return cast("Init", _checked(init, own))
 
 
 def methods_to_check(client: type) -> Iterator[tuple[str, Callable[..., Any]]]:
@@ -37,8 +41,8 @@ def methods_to_check(client: type) -> Iterator[tuple[str, Callable[..., Any]]]:
             yield name, method
 
 
-def _checked(method: Callable[..., Any]) -> Callable[..., Any]:
-    convert = _Arguments(method).convert
+def _checked(method: Callable[..., Any], own: Mapping[str, Rule]) -> Callable[..., Any]:
+    convert = _Arguments(method, own).convert
 
     @wraps(method)
     def call(self: object, /, *arguments: Any, **named: Any) -> Any:
@@ -66,14 +70,17 @@ class _Argument(NamedTuple):
 class _Arguments:
     """The arguments of one method. Its signature is read at the first call, so that importing a client stays quick."""
 
-    def __init__(self, method: Callable[..., Any]) -> None:
+    def __init__(self, method: Callable[..., Any], own: Mapping[str, Rule]) -> None:
+        self._own: Final = own
         self._method: Final = method
 
     @cached_property
     def _by_name(self) -> dict[str, _Argument]:
         _self, *parameters = signature(self._method).parameters.values()
         return {
-            each.name: _Argument(each, rule_for(self._method.__name__, each.name, each.annotation) or anything)
+            each.name: _Argument(
+                each, rule_for(self._method.__name__, each.name, each.annotation, self._own) or anything
+            )
             for each in parameters
         }
 

@@ -102,8 +102,7 @@ def starts(value: Any, name: str) -> Any:
 
 def offsets_to_commit(value: Any, name: str) -> Any:
     """An offset for each partition. Records stand for the offsets after them."""
-    from barnabas.client.groups.committed import OffsetAndMetadata
-    from barnabas.client.positions import ConsumerRecord
+    from barnabas.client.positions import ConsumerRecord, OffsetAndMetadata
 
     def commit(each: Any, name: str) -> Any:
         if not isinstance(each, OffsetAndMetadata):
@@ -266,34 +265,3 @@ def having(attribute: str, wanted: str) -> Rule:
         return value
 
     return rule
-
-
-def schema(value: Any, name: str) -> Any:
-    """A schema for a registry. Text alone is an Avro schema, as in the registry's API."""
-    from barnabas.client.schemas.schema import Schema
-
-    found = schema_or_text(value, name)
-    return Schema(found) if isinstance(found, str) else found
-
-
-def schema_or_text(value: Any, name: str) -> Any:
-    """A Schema, or the text of one. A dict stands for its JSON."""
-    import json
-
-    from barnabas.client.schemas.schema import Schema
-
-    if isinstance(value, str | dict):
-        return value if isinstance(value, str) else json.dumps(value)
-    found: Schema = instance_of(Schema)(value, name)
-    return replace(found, text=text(schema_or_text(found.text, name), f"the text of {name}"))
-
-
-def registry(value: Any, name: str) -> Any:
-    """A SchemaRegistry, also from its blocking form, or its addresses in one string."""
-    from barnabas.client.schemas.rest import BlockingRegistry, SchemaRegistry
-
-    if isinstance(value, SchemaRegistry | BlockingRegistry):
-        return value if isinstance(value, SchemaRegistry) else value.client
-    if isinstance(value, Mapping):
-        raise wrong(value, name, "a SchemaRegistry or its URL")
-    return ",".join(texts(value, name))

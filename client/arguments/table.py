@@ -27,9 +27,7 @@ from barnabas.client.arguments.rules import (
 
 
 def _bootstrap_or_cluster(value: Any, name: str) -> Any:
-    from barnabas.client.cluster import Cluster
-
-    return value if isinstance(value, Cluster) else nouns.bootstrap(value, name)
+    return value if hasattr(value, "view") else nouns.bootstrap(value, name)  # `cluster` imports this module
 
 
 def _limit(value: Any, name: str) -> Any:
@@ -37,7 +35,8 @@ def _limit(value: Any, name: str) -> Any:
     return value if value == math.inf else int64(value, name)
 
 
-def _text_or_whole(value: Any, name: str) -> Any:
+def text_or_whole(value: Any, name: str) -> Any:
+    """A number, or a word in its place."""
     return value if isinstance(value, str) else int32(value, name)
 
 
@@ -46,7 +45,7 @@ _BY_TYPE: Final[Mapping[str, Rule]] = {
     "int": int32,
     "float": seconds,
     "str": text,
-    "int | str": _text_or_whole,
+    "int | str": text_or_whole,
     "Iterable[str]": texts,
     "Iterable[int]": several(int32),
     "Mapping[str, int]": mapping(text, int32, '{"name": 3}'),
@@ -97,14 +96,6 @@ _BY_TYPE: Final[Mapping[str, Rule]] = {
         mapping(text, optional(number), '{"producer_byte_rate": 1024}'),
         '{QuotaEntity(user="billing"): {"producer_byte_rate": 1024}}',
     ),
-    # The schema registry
-    "Schema": nouns.schema,
-    "Schema | str": nouns.schema_or_text,
-    "SchemaRegistry | str": nouns.registry,
-    "type[T]": function,
-    "Strategy": anything,
-    "Version": _text_or_whole,
-    "Version | Literal['all']": _text_or_whole,
 }
 
 _BY_NAME: Final[Mapping[str, Rule]] = {
@@ -130,7 +121,6 @@ _BY_NAME: Final[Mapping[str, Rule]] = {
     "auto_commit_interval": interval,
     "request_timeout": positive_seconds,
     "transaction_timeout": wire_seconds,
-    "url": lambda value, name: ",".join(texts(value, name)),
 }
 """Arguments for which the type does not say enough. A name may have its method's name in front."""
 
@@ -146,8 +136,9 @@ SECURITY: Final[Mapping[str, Rule]] = {
 """The security settings in which a wrong type would otherwise show only when the client connects, or never."""
 
 
-def rule_for(method: str, name: str, annotation: str) -> Rule | None:
-    """The rule for a method's argument, or None if the table has none."""
+def rule_for(method: str, name: str, annotation: str, own: Mapping[str, Rule]) -> Rule | None:
+    """The rule for a method's argument, or None if there is none. `own` has more rules, by name or by type."""
     plain = annotation.removesuffix(" | None")
-    rule = _BY_NAME.get(f"{method}.{name}") or _BY_NAME.get(name) or _BY_TYPE.get(plain)
+    rule = own.get(name) or own.get(plain) or _BY_NAME.get(f"{method}.{name}") or _BY_NAME.get(name)
+    rule = rule or _BY_TYPE.get(plain)
     return rule if rule is None or plain == annotation else optional(rule)

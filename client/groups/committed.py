@@ -10,7 +10,7 @@ from barnabas.client.coordinator import Coordinator
 from barnabas.client.errors import BrokerError, check
 from barnabas.client.groups.assignors import Place
 from barnabas.client.groups.member import Generation
-from barnabas.protocol.dataclass import dataclass
+from barnabas.client.positions import OffsetAndMetadata as OffsetAndMetadata
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
@@ -30,15 +30,6 @@ _FENCED: Final = frozenset(
         ErrorCode.REBALANCE_IN_PROGRESS,
     }
 )
-
-
-@dataclass(frozen=True, slots=True)
-class OffsetAndMetadata:
-    """A committed offset: that of the next record to read. A `leader_epoch` of -1 is unknown."""
-
-    offset: int
-    metadata: str = ""
-    leader_epoch: int = -1
 
 
 class CommitFailed(BrokerError):

@@ -8,10 +8,10 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic
 
-from barnabas.client.arguments.checked import checked_settings
 from barnabas.client.deserializer import RecordDeserializer
 from barnabas.client.errors import SchemaRegistryError
 from barnabas.client.positions import ConsumerRecord
+from barnabas.client.schemas.arguments import checked_constructor
 from barnabas.client.schemas.formats import Format, format_of, with_references, written_with
 from barnabas.client.schemas.framing import split
 from barnabas.client.schemas.lookups import Lookups
@@ -34,7 +34,7 @@ _NOT_FOUND: Final = 404
 class SchemaDeserializer(RecordDeserializer[T], Generic[T]):
     """Reads Avro, JSON and Protobuf, by the id of the schema in each record."""
 
-    @checked_settings
+    @checked_constructor
     def __init__(
         self,
         registry: SchemaRegistry | str,

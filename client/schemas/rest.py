@@ -10,7 +10,7 @@ import random
 from collections.abc import Mapping
 from typing import Any, Final, Literal, TypeAlias, Unpack
 
-from barnabas.client.arguments.checked import checked_arguments
+from barnabas.client.schemas.arguments import checked_client
 from barnabas.client.schemas.asking import Asking, RegistryTls
 from barnabas.client.schemas.blocking import Blocking, blocking
 from barnabas.client.schemas.schema import Compatibility, Schema, SchemaVersion
@@ -20,7 +20,7 @@ from barnabas.net.transport import Network
 Version: TypeAlias = int | Literal["latest"]
 
 
-@checked_arguments
+@checked_client
 class SchemaRegistry:
     """A schema registry. Every call raises SchemaRegistryError if the registry refuses it, AuthenticationFailed if it
     refuses the login, and NoRegistryAvailable if it gives no answer in time.

@@ -10,8 +10,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Literal, TypeAlias
 
-from barnabas.client.arguments.checked import checked_settings
 from barnabas.client.errors import ConfigurationError, SerializationError
+from barnabas.client.schemas.arguments import checked_constructor
 from barnabas.client.schemas.formats import Format, format_of, schema_of, with_references, written_with
 from barnabas.client.schemas.framing import prefix
 from barnabas.client.schemas.lookups import Lookups
@@ -37,7 +37,7 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
 
     format: ClassVar[str | None] = None
 
-    @checked_settings
+    @checked_constructor
     def __init__(
         self,
         registry: SchemaRegistry | str,

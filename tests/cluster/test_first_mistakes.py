@@ -127,7 +127,7 @@ async def async_function(_):
         (lambda: client.Consumer("a:1", group="g", topics="^orders.*"), "re.compile"),
         (lambda: client.Consumer("a:1").seek("t", 0, -1), "offset must be at least 0"),
         (lambda: client.Consumer("a:1", max_poll_interval=float("inf")), "max_poll_interval must be at most"),
-        (lambda: SchemaDeserializer({"url": "http://a"}), "registry must be a SchemaRegistry or its URL"),
+        (lambda: SchemaDeserializer({"url": "http://a"}), "registry must be a URL"),
         (lambda: client.Consumer("a:1", value_deserializer=SchemaDeserializer), "is the class"),
         (lambda: client.Consumer("a:1").pause("t"), "a topic and a partition"),
         (lambda: client.Cluster("a:1", request_timeout_ms=5), "did you mean 'request_timeout'"),

@@ -194,5 +194,5 @@ async def test_a_static_member_is_not_told_to_be_gone_but_is_silent(
 
 
 def test_the_interval_must_be_a_time() -> None:
-    with pytest.raises(ConfigurationError, match="max_poll_interval=0; it must be above 0"):
+    with pytest.raises(ConfigurationError, match="max_poll_interval must be above 0"):
         Consumer("localhost:9092", group="g", topics="t", max_poll_interval=0)

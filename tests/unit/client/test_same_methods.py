@@ -9,7 +9,10 @@ from barnabas.client import blocking, receipts
 from barnabas.client.arguments.checked import methods_to_check
 from barnabas.client.arguments.table import SECURITY, rule_for
 from barnabas.client.blocking_settings import ConsumerSettings, ProducerSettings
+from barnabas.client.schemas.arguments import RULES
+from barnabas.client.schemas.deserializer import SchemaDeserializer
 from barnabas.client.schemas.rest import BlockingRegistry, SchemaRegistry
+from barnabas.client.schemas.serializers import SchemaSerializer
 from barnabas.client.security import SecuritySettings
 
 PAIRS = [
@@ -51,14 +54,17 @@ def test_the_settings_are_the_same(typed, trio):
     assert get_annotations(typed).keys() == known
 
 
-@pytest.mark.parametrize("kind", [client.Producer, client.Consumer, client.Admin, client.Cluster, SchemaRegistry])
+ONLY_CONSTRUCTORS = [client.Cluster, SchemaSerializer, SchemaDeserializer]
+
+
+@pytest.mark.parametrize("kind", [client.Producer, client.Consumer, client.Admin, SchemaRegistry, *ONLY_CONSTRUCTORS])
 def test_every_argument_has_a_rule(kind):
-    methods = [("__init__", kind.__init__)] if kind is client.Cluster else methods_to_check(kind)
+    methods = [("__init__", kind.__init__)] if kind in ONLY_CONSTRUCTORS else methods_to_check(kind)
     lacking = [
         f"{name}({each})"
         for name, method in methods
         for each in list(signature(method).parameters.values())[1:]
-        if each.kind is not Parameter.VAR_KEYWORD and rule_for(name, each.name, each.annotation) is None
+        if each.kind is not Parameter.VAR_KEYWORD and rule_for(name, each.name, each.annotation, RULES) is None
     ]
     assert not lacking, "add these to client/arguments/table.py"
     assert SECURITY.keys() <= SecuritySettings.__annotations__.keys()
