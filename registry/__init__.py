@@ -5,6 +5,7 @@ to `_schemas`, and every node of the registry replays it. Consumers then ask any
 
     subjects, records, state    the registry's state, changed only by replaying the records of `_schemas`
     registration, deletion, settings_changes     decide: state and request in, records and answer out
+    search, traits, contracts   find a schema in any spelling, and pass its metadata and rules on
     compatibility, formats      compatibility checks, with a module for each schema type
     long_work, workers          parse and compare long schemas in threads
     log_reader, log_writer      read `_schemas`, and write one decision at a time from any node

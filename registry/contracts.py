@@ -81,7 +81,7 @@ def has_contract_of(known: SchemaVersion, wanted: Schema) -> bool:
     if _rules(known.schema.rule_set) != _rules(wanted.rule_set):
         return False
     if not has_version(wanted) and not has_version(known.schema):
-        return _metadata(known.schema.metadata) == _metadata(wanted.metadata)
+        return bool(_metadata(known.schema.metadata) == _metadata(wanted.metadata))
     if has_version(wanted) and str(wanted.property(_VERSION)) != str(known.schema.property(_VERSION) or known.version):
         return False
     one, other = (_metadata(_without_version(each.metadata) or EMPTY) for each in (known.schema, wanted))

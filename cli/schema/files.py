@@ -12,8 +12,10 @@ from barnabas.cli.failures import CommandError, UsageError
 from barnabas.client.errors import SchemaRegistryError
 from barnabas.client.schemas.schema import Reference, Schema
 from barnabas.client.text_files import UnreadableText, read_text
+from barnabas.protocol.schema_languages.avro_parser import without_comments
 
 _TYPES: Final = {".avsc": "AVRO", ".json": "JSON", ".proto": "PROTOBUF"}
+_LATEST: Final = ("latest", "-1")
 _INVALID: Final = 42201
 _INCOMPATIBLE: Final = 40901
 
@@ -34,7 +36,7 @@ def read_schema(path: Path, kind: SchemaType | None, references: Sequence[str]) 
     try:
         text = read_text(path)
         if found != "PROTOBUF":
-            json.loads(text)
+            json.loads(without_comments(text) if found == "AVRO" else text)
     except json.JSONDecodeError as error:
         raise CommandError(f"{path}, line {error.lineno}, column {error.colno}: {error.msg}") from None
     except RecursionError:
@@ -59,6 +61,6 @@ def _reference(text: str) -> Reference:
     """From `NAME=SUBJECT:VERSION`."""
     name, equals, place = text.rpartition("=")
     subject, colon, version = place.rpartition(":")
-    if not (equals and colon and name and subject and version.isdecimal()):
+    if not (equals and colon and name and subject and (version.isdecimal() or version in _LATEST)):
         raise UsageError(f"--reference {text!r} is not NAME=SUBJECT:VERSION, such as Item=items-value:1")
-    return Reference(name, subject, int(version))
+    return Reference(name, subject, -1 if version in _LATEST else int(version))

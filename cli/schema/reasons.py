@@ -13,6 +13,7 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from barnabas.protocol.dataclass import dataclass
+from barnabas.protocol.schema_languages.avro_parser import without_comments
 
 _REASON: Final = re.compile(
     r"""\{errorType:['"](?P<kind>\w+)['"], description:(['"])(?P<text>.*?)\2"""
@@ -75,7 +76,7 @@ def _field_at(schema: str, path: str) -> str | None:
     names: list[str] = []
     parts = path.strip("/").split("/")
     try:
-        place: Any = json.loads(schema)
+        place: Any = json.loads(without_comments(schema))
         for before, part in zip(["", *parts], parts, strict=False):
             if isinstance(place, str):
                 break  # the name of a type that is defined elsewhere

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Sequence
 from difflib import unified_diff
 from pathlib import Path
 from typing import Any, Final
+from uuid import uuid4
 
 import trio
 import typer
@@ -155,10 +157,12 @@ def _readable(schema: Schema) -> str:
     """The text, with JSON in several lines."""
     if schema.type == "PROTOBUF":
         return schema.text.rstrip("\n")
+    mark = uuid4().hex  # numbers pass as marked strings, because floats would round them
     try:
-        return json.dumps(json.loads(schema.text), indent=2, ensure_ascii=False)
+        raw = json.loads(schema.text, parse_float=lambda number: mark + number)
     except ValueError:
         return schema.text
+    return re.sub(f'"{mark}([^"]+)"', r"\1", json.dumps(raw, indent=2, ensure_ascii=False))
 
 
 def _ranges(numbers: Sequence[int]) -> str:

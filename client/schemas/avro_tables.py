@@ -32,6 +32,7 @@ class _Maker:
     def __init__(self) -> None:
         self.named: Final[dict[str, Any]] = {}
         self._defaults: Final = Defaults()
+        self._values: Final[dict[tuple[int, AvroType], Any]] = {}
 
     def of(self, type: AvroType) -> Any:
         if type.name in self.named:
@@ -58,6 +59,12 @@ class _Maker:
 
     def _value(self, value: Any, type: AvroType) -> Any:
         """A default as a Python value. In a schema, bytes are text and a record may leave out fields."""
+        key = (id(value), type)
+        if key not in self._values:  # a record's default may use those of its fields many times
+            self._values[key] = self._converted(value, type)
+        return self._values[key]
+
+    def _converted(self, value: Any, type: AvroType) -> Any:
         if not self._defaults.fits(value, type):
             return value
         if type.kind == "union":

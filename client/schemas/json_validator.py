@@ -53,9 +53,8 @@ def _extended(draft: Any) -> Any:
         new = evolve(validator, **changes)
         if isinstance(new, found):
             return new
-        return _extended(type(new))(
-            **{each.alias: getattr(new, each.name) for each in new.__attrs_attrs__ if each.init}
-        )
+        other: Any = type(new)
+        return _extended(other)(**{each.alias: getattr(new, each.name) for each in new.__attrs_attrs__ if each.init})
 
     found.evolve = evolve_extended
     return found

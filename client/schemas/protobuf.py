@@ -63,7 +63,8 @@ class ProtobufFormat:
         """A message, or a dict in Protobuf's JSON."""
         message_type = self._class(self.name.removeprefix(self._package))
         if isinstance(value, dict):
-            value = ParseDict(value, message_type(), descriptor_pool=message_type.DESCRIPTOR.file.pool)
+            pool: Any = message_type.DESCRIPTOR.file.pool
+            value = ParseDict(value, message_type(), descriptor_pool=pool)
         elif self._hint is not None and not isinstance(value, self._hint):
             raise ValueError(f"it is a {type(value).__name__}, not a {self._hint.__name__}")
         if self._head is None:

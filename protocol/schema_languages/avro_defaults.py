@@ -7,6 +7,7 @@ from typing import Any, Final
 from barnabas.protocol.schema_languages.avro_types import UNDEFINED, AvroType
 
 _BITS: Final = {"int": 31, "long": 63}
+_MOST_STEPS: Final = 2_000_000
 _NONE: Final = object()
 
 
@@ -20,8 +21,13 @@ class Defaults:
 
     def __init__(self) -> None:
         self._known: Final[dict[tuple[int, AvroType], bool]] = {}
+        self._steps = 0
 
     def fits(self, value: Any, type: AvroType) -> bool:
+        """Raises ValueError once all checks together have taken too long."""
+        self._steps += 1
+        if self._steps > _MOST_STEPS:
+            raise ValueError("its defaults are too complex to be checked")
         if not isinstance(value, dict | list):
             return self._fits(value, type)
         key = (id(value), type)

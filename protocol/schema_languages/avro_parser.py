@@ -55,6 +55,11 @@ def parse_avro(text: str, references: Iterable[str] = ()) -> ParsedAvro:
     return ParsedAvro(parser.parse(text), imported, parser.flaws, parser.strict_flaws)
 
 
+def without_comments(text: str) -> str:
+    """The JSON of a schema, in which Java's library allows comments."""
+    return _STRING_OR_COMMENT.sub(_without_comment, text) if "//" in text or "/*" in text else text
+
+
 class _Parser:
     def __init__(self, names: dict[str, AvroType]) -> None:
         self.flaws: Final[list[str]] = []
@@ -64,7 +69,9 @@ class _Parser:
         self._open: Final[dict[str, AvroType]] = {}
         """The types that enclose the current place."""
         self._with_default: Final[list[AvroField]] = []
+        self._essences: Final[dict[str, str]] = {}
         self._defaults: Final = Defaults()
+        self._early_defaults: Final = Defaults()
 
     def parse(self, text: str) -> AvroType:
         found = self._type(self._json(text), "")
@@ -75,11 +82,10 @@ class _Parser:
         return found
 
     def _json(self, text: str) -> Any:
-        text = text.removeprefix("\ufeff")
-        if "//" in text or "/*" in text:
-            given, text = text, _STRING_OR_COMMENT.sub(_without_comment, text)
-            if len(text.rstrip()) < len(given.rstrip()):
-                self.flaws.append("nothing may follow the schema, not even a comment")
+        given = text.removeprefix("\ufeff")
+        text = without_comments(given)
+        if len(text.rstrip()) < len(given.rstrip()):
+            self.flaws.append("nothing may follow the schema, not even a comment")
         try:
             return json.loads(text, parse_constant=self._constant)
         except json.JSONDecodeError as error:
@@ -138,7 +144,9 @@ class _Parser:
         {"record": self._record, "enum": self._enum, "fixed": self._fixed}[found.kind](raw, found)
         first = self._names.setdefault(name, found)
         if first is not found:
-            if essence(first, notes=False) != essence(found, notes=False):
+            if name not in self._essences:
+                self._essences[name] = essence(first, notes=False)
+            if self._essences[name] != essence(found, notes=False):
                 self.flaws.append(f"{name} has two different definitions")
             for each in fields(found):  # earlier uses of the name may point at this one
                 setattr(found, each.name, getattr(first, each.name))
@@ -215,7 +223,7 @@ class _Parser:
 
     def _others(self, raw: dict[str, Any], known: frozenset[str]) -> dict[str, Any]:
         found = {name: value for name, value in raw.items() if name not in known}
-        if known is not _OF_FIELDS:
+        if known is not _OF_FIELDS and raw["type"] in ("record", "error", "array", "map"):  # Java fails to copy these
             large = [name for name, value in found.items() if type(value) is int and not is_integer(value, "long")]
             self.flaws.extend(f"the attribute {name!r} does not fit in 64 bits" for name in large)
         return found
@@ -233,7 +241,7 @@ class _Parser:
 
     def _check_default(self, field: AvroField, *, is_early: bool = False) -> None:
         """Java's library checks a default twice. The first time, a type that is not yet defined counts as a record."""
-        if not (Defaults() if is_early else self._defaults).fits(field.default, field.type):
+        if not (self._early_defaults if is_early else self._defaults).fits(field.default, field.type):
             self.strict_flaws.append(f"the default of the field {field.name!r} does not fit: {_shown(field.default)}")
 
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from barnabas.protocol.schema_languages.avro_parser import parse_avro
-from barnabas.protocol.schema_languages.avro_types import AvroType, named_types
+from barnabas.protocol.schema_languages.avro_types import AvroField, AvroType, named_types
 from barnabas.protocol.schema_languages.avro_writer import avro_text, essence
 from barnabas.registry.formats.avro_reading import differences
 from barnabas.registry.records import Schema
@@ -56,7 +56,8 @@ def _former_identity(text: str, references: Mapping[str, str]) -> bytes:
     waiting = [root, *named_types(root)]
     while waiting:
         type = waiting.pop()
-        for owner in (type, *type.fields):
+        owners: list[AvroType | AvroField] = [type, *type.fields]
+        for owner in owners:
             owner.properties = {name: each for name, each in owner.properties.items() if not name.startswith("__")}
         parts = (*type.branches, *(field.type for field in type.fields), type.inner)
         waiting += [part for part in parts if part is not None and not part.name]

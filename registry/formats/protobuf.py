@@ -49,8 +49,9 @@ def parse(schema: Schema, references: Mapping[str, str], normalize: bool) -> Pro
     options = Options(files)
     normal = file_text(files[-1], options, _NORMAL)
     compared = normal if normalize else file_text(files[-1], options, _COMPARED)
-    text = file_text(files[-1], options, Layout(sorts=normalize, shows_entries=not normalize and "map_entry" in given))
-    others = () if normalize else (file_text(files[-1], options, _AS_COMPILED), given)
+    layout = Layout(sorts=normalize, shows_entries=not normalize and "map_entry" in given)
+    text = file_text(files[-1], options, layout)
+    others = () if normalize else (file_text(files[-1], options, layout._replace(moves_oneofs=False)), given)
     if options.unknown:  # protoc understood more than the library does, so only the given text has everything
         text = normal = compared = given
     elif text != given:

@@ -146,6 +146,8 @@ def _file_of(name: str) -> str | None:
     package, _, own = name.rpartition(".")
     for stem in _FILES.get(package, "").split():
         file = built_in(f"{package.replace('.', '/')}/{stem}.proto")
-        if file is not None and own in [each.name for each in (*file.message_type, *file.enum_type, *file.extension)]:
+        if file is not None and any(
+            each.name == own for kind in (file.message_type, file.enum_type, file.extension) for each in kind
+        ):
             return file.name
     return None

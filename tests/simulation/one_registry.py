@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 from unittest import mock
@@ -23,7 +24,7 @@ from barnabas.registry.log_reader import LogReader
 from barnabas.registry.log_writer import LogWriter
 from barnabas.registry.long_work import LONG
 from barnabas.registry.process import ensure_topic
-from barnabas.registry.records import Schema, SchemaVersion
+from barnabas.registry.records import Reference, Schema, SchemaVersion
 from barnabas.registry.registration import Registration, register
 from barnabas.registry.settings import RegistrySettings
 from barnabas.registry.state import State
@@ -141,6 +142,45 @@ def write_before_a_long_schema(seed: int) -> None:
         await node.writer.write(partial(register, library=library, subject=subject, wanted=first))
         try:
             found = await node.writer.write(partial(register, library=library, subject=subject, wanted=long))
+        except RegistryError as error:
+            if error.code == 40901:
+                return
+            raise
+        raise Violation(f"an incompatible schema became version {found.version}")
+
+    play_registry(script, seed)
+
+
+def change_what_another_node_knows(seed: int) -> None:
+    """Violation if a node drops the rules that another node wrote, or judges a reference by what it used to contain."""
+    rules = '{"domainRules":[{"name":"hide","type":"ENCRYPT"}]}'
+
+    def record(name: str, type: str, *used: str) -> Schema:
+        text = f'{{"type":"record","name":"{name}","fields":[{{"name":"a","type":"{type}"}}]}}'
+        return Schema(text, references=tuple(Reference(type, each, 1) for each in used))
+
+    async def script(cluster: Cluster, client: ClientCluster, nursery: trio.Nursery) -> None:
+        one, other = Node(), Node()
+        libraries = {one: Library(), other: Library()}
+
+        async def add(node: Node, subject: str, schema: Schema) -> SchemaVersion:
+            wanted, name = Registration(schema), Subject(".", subject)
+            return await node.writer.write(partial(register, library=libraries[node], subject=name, wanted=wanted))
+
+        for node in libraries:
+            await node.start(client, nursery, "BACKWARD")
+        await add(other, "label", record("L", "int"))
+        await add(other, "tag", record("L", "long"))
+        await add(other, "s", replace(record("R", "L", "label"), rule_set=rules))
+        if (await add(one, "s", record("R", "L", "tag"))).schema.rule_set != rules:
+            raise Violation("a new version has lost the rules of the one before")
+        for subject in ("s", "tag"):
+            for permanent in (False, True):
+                await other.writer.write(partial(delete_subject, subject=Subject(".", subject), permanent=permanent))
+        await add(other, "tag", record("L", "string"))
+        await add(other, "s", record("R", "L", "label"))
+        try:
+            found = await add(one, "s", record("R", "L", "tag"))
         except RegistryError as error:
             if error.code == 40901:
                 return

@@ -19,3 +19,7 @@ def test_a_commit_whose_answer_is_lost_happens_once() -> None:
 
 def test_a_long_schema_is_compared_with_what_was_written_meanwhile() -> None:
     one_registry.write_before_a_long_schema(1)
+
+
+def test_a_node_follows_the_rules_and_references_that_another_one_changed() -> None:
+    one_registry.change_what_another_node_knows(1)

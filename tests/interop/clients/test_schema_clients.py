@@ -62,6 +62,8 @@ def test_avro_is_judged_as_java_judges_it(tmp_path: Path) -> None:
     verdicts = answers("java", *JAVA[:-1], "AvroJudge", str(tmp_path / "pairs"))["verdicts"]
     wrong = []
     for pair, java in zip(pairs, verdicts, strict=True):
+        if "fields not set yet" in java.get("error", ""):
+            continue  # Java crashes on a valid default that contains a record of an enclosing type
         reader, writer = map(valid_avro, pair)
         ours: dict[str, Any] = {} if reader is None else {"text": reader.schema.text.replace('".A"', '"A"')}
         if "text" in java:  # Java's text loses the dot of an alias without a namespace

@@ -8,7 +8,8 @@ from typing import Any, Final
 from tests.simulation import one_registry, registry
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 
-from barnabas.registry import compatibility
+from barnabas.registry import compatibility, search
+from barnabas.registry.formats.library import Library
 from barnabas.registry.log_reader import LogReader
 from barnabas.registry.log_writer import LogWriter
 
@@ -49,7 +50,24 @@ def _with_any_version(
     return original(key[:2], characters, do)
 
 
+def _first_texts(original: Callable[..., Any], library: Library, state: Any, subject: Any, schema: Any) -> Any:
+    """A reference keeps the text that it had when the node first saw the schema."""
+    return vars(library).setdefault("texts", {}).setdefault(schema, original(library, state, subject, schema))
+
+
 MUTANTS: Final = (
+    Mutant(
+        "a new version of a schema does not inherit the rules of the latest one",
+        (Patch(search, "inherited", lambda schema, *_: schema),),
+        seed=1,
+        alone=one_registry.change_what_another_node_knows,
+    ),
+    Mutant(
+        "a parsed schema is used again after its reference was deleted and registered anew",
+        (wrapped(Library, "_texts", _first_texts),),
+        seed=1,
+        alone=one_registry.change_what_another_node_knows,
+    ),
     Mutant(
         "a long schema that fits to one version of a subject counts as compatible with the next",
         (wrapped(compatibility, "result_of", _with_any_version),),

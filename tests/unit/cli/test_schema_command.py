@@ -8,8 +8,11 @@ from pathlib import Path
 import pytest
 
 from barnabas.cli.access import Access, read_client_properties
+from barnabas.cli.schema.files import read_schema
 from barnabas.cli.schema.reasons import Reason, read_reasons
 from barnabas.cli.schema.session import registry_settings
+from barnabas.cli.schema.view import _readable
+from barnabas.client.schemas.schema import Schema
 from command_harness import Run
 from memory_registry import MemoryConnections
 
@@ -76,3 +79,13 @@ def test_a_reason_names_the_field_of_the_schema_that_reads() -> None:
     assert [each.field for each in found.reasons] == ["b", "a", None]
     assert found.reasons[0].text == text.format("old", "new") + " (why)"
     assert found.reasons[2] == Reason("something else")
+
+
+def test_an_avro_file_may_have_comments_and_refer_to_the_latest_version(tmp_path) -> None:
+    (path := tmp_path / "a.avsc").write_text('// by hand\n"Item"')
+    schema = read_schema(path, None, ["Item=items:latest"])
+    assert (schema.text, schema.references[0].version) == ('// by hand\n"Item"', -1)
+
+
+def test_a_schema_is_shown_with_its_exact_numbers() -> None:
+    assert _readable(Schema('{"maximum":9999999999999999.99}', "JSON")) == '{\n  "maximum": 9999999999999999.99\n}'
