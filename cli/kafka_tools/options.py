@@ -10,7 +10,6 @@ from typing import Any, Final, NoReturn, TypeVar
 import barnabas
 from barnabas.cli.failures import UsageError
 from barnabas.cli.fitting import say
-from barnabas.cli.kafka_tools.connection import access_of as access_of
 from barnabas.client.errors import BrokerError, ClientError
 
 K = TypeVar("K")

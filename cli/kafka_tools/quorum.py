@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import json
+import time
 from argparse import Namespace
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
 from barnabas.cli.failures import CommandError
-from barnabas.cli.kafka_tools.options import Options, access_of
+from barnabas.cli.kafka_tools.connection import access_of, cluster_id_of
+from barnabas.cli.kafka_tools.options import Options
 from barnabas.cli.metadata_backup import owner_of
 from barnabas.cli.session import with_admin
 from barnabas.client.admin import Admin, QuorumDescription, QuorumReplica
@@ -20,12 +22,6 @@ from barnabas.server.metadata_home import metadata_home
 from barnabas.server.properties import read_properties
 from barnabas.server.settings import Given, Settings
 
-_OPTIONS: Final[Mapping[str, Sequence[str]]] = {
-    "describe": ("status", "replication"),
-    "add-controller": ("dry_run",),
-    "remove-controller": ("dry_run", "unregister", "controller_id", "controller_directory_id"),
-}
-"""The commands, and which options each has."""
 _OF_CONTROLLER: Final = (
     "advertised.listeners",
     "controller.listener.names",
@@ -45,16 +41,17 @@ _COLUMNS = ("NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp"
 def metadata_quorum(arguments: Sequence[str]) -> None:
     """The program."""
     options = Options("kafka-metadata-quorum", "Show and change the quorum of the controllers.")
-    options.connecting()
-    options.add_argument("command", choices=tuple(_OPTIONS))
-    options.flags("--status", "--replication", "--dry-run", "--unregister")
+    options.connecting(controllers=["--bootstrap-controller"])
+    options.add_argument("action", choices=("describe", "add-controller", "remove-controller"))
+    options.flags("--status", "--replication", "--human-readable", "--dry-run", "--unregister")
     options.add_argument("--controller-id", "-i", type=int, metavar="NUMBER")
     options.add_argument("--controller-directory-id", "-d", metavar="ID")
-    found = options.parse_args(arguments)
-    for name in {name for names in _OPTIONS.values() for name in names}.difference(_OPTIONS[found.command]):
-        if getattr(found, name) not in (None, False):
-            options.error(f"{found.command} has no --{name.replace('_', '-')}")
-    match found.command:
+    options.only_for("describe", "--status", "--replication", "--human-readable")
+    options.only_for("add-controller remove-controller", "--dry-run")
+    options.only_for("remove-controller", "--unregister", "--controller-id", "--controller-directory-id")
+    found = options.read(arguments)
+    options.at_most_one("--status", "--human-readable")
+    match found.action:
         case "describe":
             if found.status == found.replication:
                 options.error("describe needs --status or --replication")
@@ -71,10 +68,10 @@ def metadata_quorum(arguments: Sequence[str]) -> None:
 
 def _described(found: Namespace) -> list[str]:
     async def ask(admin: Admin) -> tuple[str, QuorumDescription]:
-        return (await admin.describe_cluster()).cluster_id, await admin.describe_quorum()
+        return await cluster_id_of(found, admin), await admin.describe_quorum()
 
     cluster_id, quorum = with_admin(access_of(found), ask)
-    return status(cluster_id, quorum) if found.status else replication(quorum)
+    return status(cluster_id, quorum) if found.status else replication(quorum, _ago if found.human_readable else str)
 
 
 def _add(found: Namespace) -> str:
@@ -130,14 +127,14 @@ def status(cluster_id: str, quorum: QuorumDescription) -> list[str]:
     return [f"{name + ':':<24}{value}" for name, value in facts.items()]
 
 
-def replication(quorum: QuorumDescription) -> list[str]:
+def replication(quorum: QuorumDescription, time_text: Callable[[int], str] = str) -> list[str]:
     """A table of the nodes, the leader first."""
     leader = _leader(quorum)
     followers = [(voter, "Follower") for voter in quorum.voters if voter is not leader]
     rows = [
         (
             *(node.id, node.directory_id, node.log_end_offset, leader.log_end_offset - node.log_end_offset),
-            *(node.last_fetch_ms, node.last_caught_up_ms, role),
+            *(time_text(node.last_fetch_ms), time_text(node.last_caught_up_ms), role),
         )
         for node, role in [(leader, "Leader"), *followers, *((each, "Observer") for each in quorum.observers)]
     ]
@@ -146,10 +143,14 @@ def replication(quorum: QuorumDescription) -> list[str]:
     return ["\t".join(map(str.ljust, row, widths)) for row in cells]
 
 
+def _ago(ms: int) -> str:
+    return str(ms) if ms < 0 else f"{max(time.time_ns() // 1_000_000 - ms, 0)} ms ago"
+
+
 def _leader(quorum: QuorumDescription) -> QuorumReplica:
     return next(voter for voter in quorum.voters if voter.id == quorum.leader_id)
 
 
 def _node(quorum: QuorumDescription, replica: QuorumReplica) -> dict[str, object]:
-    endpoints = list(quorum.listeners.get(replica.id, ()))
+    endpoints = [f"{quorum.listener_name}://{each}" for each in quorum.listeners.get(replica.id, ())]
     return {"id": replica.id, "directoryId": replica.directory_id, **({"endpoints": endpoints} if endpoints else {})}
