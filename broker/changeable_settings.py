@@ -85,6 +85,15 @@ _LISTENERS: Final = LISTS_OF_LISTENERS | _SECURITY | {"listener.security.protoco
 PRODUCER_EXPIRATION: Final = "producer.id.expiration.ms"
 VERIFICATION: Final = "transaction.partition.verification.enable"
 ASSIGNMENT_INTERVAL: Final = "group.consumer.assignment.interval.ms"
+OF_BALANCER: Final = frozenset(
+    {
+        "barnabas.balancer.broker.absent.ms",
+        "barnabas.balancer.cancelled.pause.ms",
+        "barnabas.balancer.concurrent.moves",
+        "barnabas.balancer.throttled.rate",
+    }
+)
+"""The active controller reads these from the defaults of all brokers."""
 
 _OF_SHARE_GROUPS: Final = (
     "errors.deadletterqueue.auto.create.topics.enable",
@@ -129,6 +138,7 @@ CHANGEABLE: Final = frozenset(
         PRODUCER_EXPIRATION,
         VERIFICATION,
         ASSIGNMENT_INTERVAL,
+        *OF_BALANCER,
         *_LISTENERS,
         *WITHOUT_EFFECT,
     }

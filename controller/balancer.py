@@ -136,8 +136,8 @@ class Balancer:
 
     def decide(self, state: ControllerState, now: float) -> Decision:
         """Begin the next moves, roll some back, or wait."""
-        config = self._config
-        assert config is not None
+        assert state.config.balancer is not None
+        config = self._config = state.config.balancer.changed_by(state.image.configs.of_all_brokers())
         self._look_at = now + config.interval
         topics = state.image.topics
         brokers = _brokers(state, now, config.broker_absent)

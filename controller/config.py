@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import field, replace
 
 from barnabas.protocol.dataclass import dataclass
 
@@ -21,6 +21,20 @@ class BalancerConfig:
     rate: int = 10_000_000
     interval: float = 30.0
     cancelled_pause: float = 3600.0
+
+    def changed_by(self, values: Mapping[str, str]) -> BalancerConfig:
+        """The configuration with the values that requests have set for all brokers."""
+
+        def seconds(name: str, default: float) -> float:
+            return int(values[name]) / 1000 if name in values else default
+
+        return replace(
+            self,
+            broker_absent=seconds("barnabas.balancer.broker.absent.ms", self.broker_absent),
+            cancelled_pause=seconds("barnabas.balancer.cancelled.pause.ms", self.cancelled_pause),
+            moves_at_once=int(values.get("barnabas.balancer.concurrent.moves", self.moves_at_once)),
+            rate=int(values.get("barnabas.balancer.throttled.rate", self.rate)),
+        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

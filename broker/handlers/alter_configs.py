@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Container, Iterable, Iterator
 from typing import Any, Final, TypeAlias
 
-from barnabas.broker.changeable_settings import LISTS_OF_LISTENERS, is_listeners
+from barnabas.broker.changeable_settings import LISTS_OF_LISTENERS, OF_BALANCER, is_listeners
 from barnabas.broker.config_view import ConfigView, definition_of, dynamic_broker_configs, parse_broker_id
 from barnabas.broker.controller_channel import ControllerUnavailable
 from barnabas.broker.forwarding import Forwarder, Origin, UnsupportedByController
@@ -125,6 +125,9 @@ class AlterConfigsHandler:
         of_brokers = [config.name for config in configs if config.value is not None and is_listeners(config.name)]
         if of_brokers and not name:
             raise _invalid(f"These configs are per broker, so a broker id must be specified: {', '.join(of_brokers)}")
+        of_cluster = [config.name for config in configs if config.value is not None and config.name in OF_BALANCER]
+        if of_cluster and name:
+            raise _invalid(f"These configs are for all brokers, so no broker id may be given: {', '.join(of_cluster)}")
         for config, operation in zip(configs, operations, strict=True):
             definition = definition_of(config.name)
             if operation == AlterOperation.DELETE or config.value is None:

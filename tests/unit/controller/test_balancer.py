@@ -9,6 +9,7 @@ import pytest
 
 from barnabas.controller.balancer import BALANCED, BalancerDecision
 from barnabas.controller.config import BalancerConfig
+from barnabas.metadata.records import ResourceType
 from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
 from barnabas.protocol.errors import ErrorCode
 from controller_harness import ControllerHarness, directory
@@ -254,6 +255,16 @@ def test_the_limit_is_there_as_long_as_the_move(cluster: BalancedCluster) -> Non
     assert cluster.partition("t", second).balancer_rate == 0  # it is the operator's move now
     cluster.copy()
     assert cluster.partition("t", first).balancer_rate == 0
+
+
+def test_a_request_changes_the_limit_and_the_number_of_moves(cluster: BalancedCluster) -> None:
+    cluster.configure(ResourceType.BROKER, "", "barnabas.balancer.throttled.rate", "123")
+    cluster.configure(ResourceType.BROKER, "", "barnabas.balancer.concurrent.moves", "1")
+    cluster.look(2)
+    cluster.drain(3)
+    cluster.look()
+    [only] = cluster.moving()
+    assert cluster.partition("t", only).balancer_rate == 123
 
 
 def test_a_partition_is_copied_faster_than_it_is_written() -> None:
