@@ -44,6 +44,7 @@ from barnabas.server.process import StopRequest
 from barnabas.server.quorum import Quorum
 from barnabas.server.request_metrics import add_server_metrics
 from barnabas.server.settings import Settings
+from barnabas.server.voter_checks import missing_role
 
 if TYPE_CHECKING:
     from barnabas.server.http import Answer, Handler, HttpRequest, HttpServer
@@ -201,6 +202,8 @@ class Broker:
         await parts.assignments.give_up_emptied(logs, logs.directories)
         await parts.restored.read_certain_ends()
         await parts.restored.log_is_up_to_date()
+        if reason := missing_role(parts.quorum.identity, parts.quorum.voters):
+            heartbeats.stop_because(reason)
         if heartbeats.is_replaced(parts.cache.image.cluster.broker(parts.broker_id)) or parts.lifecycle.failure:
             return  # without taking replicas or removing unused logs
         self._take_replicas()

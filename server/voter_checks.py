@@ -51,6 +51,16 @@ def refuse_to_wait_for_ever(me: Identity, voters: VoterSet, home: Disk) -> None:
         )
 
 
+def missing_role(me: Identity, voters: VoterSet) -> str | None:
+    """Why a voter must not run as a broker only: it would look healthy to the leader, but could not vote."""
+    if me.endpoints or me.key not in voters:
+        return None
+    return (
+        "this node is a voter, but process.roles no longer has controller. Add the role again, or run: "
+        f"barnabas quorum remove {me.key.id}"
+    )
+
+
 def is_listed_newcomer(settings: Settings, owner: MetaProperties, voters: VoterSet) -> bool:
     """Whether the controller was formatted as one of `controller.quorum.voters`, and knows no voters yet.
 

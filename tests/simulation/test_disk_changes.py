@@ -5,9 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+import trio
 from tests.simulation.disk_changes import blank, faults, full_targets, layouts, unregistered
+from tests.simulation.disk_changes.stage import Stage, perform
 from tests.simulation.run import run_seed
 from tests.simulation.scenario import Scenario
+
+from barnabas.cli.voters import remove_voter
 
 
 @pytest.mark.parametrize("seed", range(4))
@@ -30,6 +34,21 @@ def test_no_replica_takes_the_room_that_producers_need(script: str) -> None:
 @pytest.mark.parametrize("seed", range(5))
 def test_partitions_outlive_an_unregistered_broker(seed: int) -> None:
     unregistered.run(seed)
+
+
+def test_a_voter_does_not_run_as_a_broker_only() -> None:
+    async def script(stage: Stage) -> None:
+        node = stage.cluster.brokers[2]
+        await node.stop()
+        node.configure({"process.roles": "broker", "listeners": f"PLAINTEXT://{node.host}:9092"})
+        with trio.fail_after(30):
+            assert (await node.start_again()).endswith("barnabas quorum remove 3")
+            await remove_voter(stage.admin, 3, 10.0)
+        node.is_controller = False
+        node.start()
+        await stage.until_ready()
+
+    perform(1, script, controllers=3, both_roles=True)
 
 
 def test_an_operators_changes_break_nothing_under_load() -> None:
