@@ -27,8 +27,6 @@ def serve(table: ApiTable, parts: BrokerParts) -> None:
     transactions, without a connection.
     """
     cache = parts.cache
-    if parts.audit is not None:
-        parts.audit.image = lambda: cache.image
     guard = permission_guard(parts.settings, "broker", lambda: cache.image, lambda: cache.is_current, parts.audit)
     register_handlers(table, "broker", parts, guard)
 

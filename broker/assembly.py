@@ -203,7 +203,7 @@ class Assembly:
             give_up=self.assignments.report_emptied,
             threads=environment.threads,
         )
-        self.audit = audit_log(settings, environment, "broker")
+        self.audit = audit_log(settings, environment, "broker", lambda: self.cache.image)
         self.table = self._make_table()
         self.early = EarlyRequests(self.table, self.timers, TELLING_OF_BROKERS)
         self.quotas = ClientQuotas(settings.int("quota.window.num"), settings.int("quota.window.size.seconds"))

@@ -28,12 +28,13 @@ from barnabas.protocol.messages.expire_delegation_token import (
 from barnabas.protocol.messages.renew_delegation_token import RenewDelegationTokenRequest, RenewDelegationTokenResponse
 from barnabas.protocol.types import uuid_text
 from barnabas.replicated.runtime import Result
-from barnabas.server.principal import ANONYMOUS, Principal
+from barnabas.server.principal import ANONYMOUS, BROKER, Principal
 
 Decision: TypeAlias = Result[MetadataRecord, CreateDelegationTokenResponse]
 
 MOST_AT_ONCE: Final = 1000
 _USER: Final = "User"
+_LAST_MS: Final = 2**63 - 1
 _FIRST_VERSION_WITH_REQUESTER: Final = 3
 
 
@@ -56,13 +57,14 @@ def handle_create_delegation_token(
         response.token_requester_principal_name = context.principal.name
     try:
         config = _check(state, context)
-        if any(renewer.principal_type != _USER for renewer in request.renewers):
+        is_reserved = owner.type.partition(":")[0] == BROKER
+        if is_reserved or any(renewer.principal_type != _USER for renewer in request.renewers):
             raise WireError(ErrorCode.INVALID_PRINCIPAL_TYPE)
     except WireError as error:
         response.error_code = error.code
         return Result([], response)
     now = context.clock_ms
-    lifetime = config.max_lifetime_ms
+    lifetime = min(config.max_lifetime_ms, _LAST_MS - now)
     if request.max_lifetime_ms > 0:
         lifetime = min(lifetime, request.max_lifetime_ms)
     token = DelegationTokenRecord(

@@ -155,7 +155,7 @@ class _ControllerNode:
         self._metrics = metrics
         self._to_controllers = network_to(controller_listener(settings), settings, environment.network)
         self._timers = Timers()
-        self._audit = audit_log(settings, environment, "controller")
+        self._audit = audit_log(settings, environment, "controller", lambda: self._driver.controller.image)
         self._table = ApiTable(self._features, (home.owner.cluster_id, home.owner.node_id))
         self._server = Server(
             environment.network,

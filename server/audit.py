@@ -24,7 +24,7 @@ import trio
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError
 from barnabas.client.producer import Producer
-from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
+from barnabas.metadata.image import MetadataImage
 from barnabas.net.transport import Network
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.server.audit_lines import (
@@ -123,12 +123,15 @@ class Outlet:
 class AuditLog:
     """See the module's text."""
 
-    def __init__(self, settings: Settings, environment: Environment, *, writes_to_topic: bool) -> None:
-        """`settings` name the file and the topic. Controllers do not write to the topic."""
+    def __init__(
+        self, settings: Settings, environment: Environment, image: Callable[[], MetadataImage], *, writes_to_topic: bool
+    ) -> None:
+        """`settings` name the file and the topic. Controllers do not write to the topic. `image` returns the node's
+        newest metadata, which has the names of topics and tokens.
+        """
         self._node: Final = settings.int("node.id")
         self._environment: Final = environment
-        self.image: Callable[[], MetadataImage] = lambda: EMPTY_IMAGE
-        """The node's newest metadata, which has the names of topics and tokens."""
+        self._image: Final = image
         self._token_secret: Final = settings.optional_str("delegation.token.secret.key")
         self._path: Final = settings.optional_str(FILE)
         self._topic: Final = settings.optional_str(TOPIC) if writes_to_topic else None
@@ -173,14 +176,14 @@ class AuditLog:
 
     def _begin_act(self, request: Request[Any]) -> Callable[[Any], None]:
         """Log the act when it is answered. Returns a function that logs it without an answer. It is logged once."""
-        names, is_logged = names_for(request.body, self.image(), self._token_secret), False
+        names, is_logged = names_for(request.body, self._image(), self._token_secret), False
 
         def end(answer: Any) -> None:
             nonlocal is_logged
             if is_logged:
                 return
             is_logged = True
-            self._add_act(act(request, answer, names or names_for(request.body, self.image(), self._token_secret)))
+            self._add_act(act(request, answer, names or names_for(request.body, self._image(), self._token_secret)))
 
         request.amend(end)
         return end

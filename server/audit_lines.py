@@ -29,6 +29,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import Struct
 from barnabas.protocol.types import ZERO_UUID, uuid_text
 from barnabas.server.provided_values import hidden
+from barnabas.server.rights import on_cluster
 
 if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
@@ -67,11 +68,19 @@ ACTS: Final = frozenset(
 """The APIs that change the cluster, and not only the client's own records or offsets."""
 
 _BROKER: Final = re.compile(r"broker-\d+-.+")
+
+
+def _is_from_broker(request: Request[Any]) -> bool:
+    """Any client can choose a broker's client id, so the sender must also have a node's rights."""
+    is_node = request.subject is None or request.subject.may(on_cluster(AclOperation.CLUSTER_ACTION))
+    return is_node and _BROKER.fullmatch(request.header.client_id or "") is not None
+
+
 SOMETIMES_ACTS: Final[Mapping[ApiKey, Callable[[Request[Any]], bool]]] = {
     ApiKey.LEAVE_GROUP: lambda request: any(
         not each.member_id or "admin" in (each.reason or "") for each in request.body.members
     ),
-    ApiKey.WRITE_TXN_MARKERS: lambda request: not _BROKER.fullmatch(request.header.client_id or ""),
+    ApiKey.WRITE_TXN_MARKERS: lambda request: not _is_from_broker(request),
 }
 """The APIs that both programs and administrators use, and how to tell that an administrator removes members from a
 group or aborts a transaction.
@@ -105,7 +114,7 @@ def login_refusal(connection: Connection, refused: LoginRefused) -> dict[str, An
     """The event for a failed login. The user is the name that the client gave."""
     return {
         "event": "login-refused",
-        "user": f"User:{refused.user}" if refused.user else "",
+        "user": f"User:{hidden(refused.user)}" if refused.user else "",
         "host": host_of(connection.peer),
         "client": connection.software,
         "request": "SaslAuthenticate",

@@ -47,14 +47,16 @@ def super_users(settings: Settings) -> frozenset[str]:
     return frozenset(principals) - {""}
 
 
-def audit_log(settings: Settings, environment: Environment, node: Node) -> AuditLog | None:
+def audit_log(
+    settings: Settings, environment: Environment, node: Node, image: Callable[[], MetadataImage]
+) -> AuditLog | None:
     """None if the settings name neither a file nor a topic for it."""
     names = ("barnabas.audit.log.file", "barnabas.audit.topic")
     if all(settings.optional_str(name) is None for name in names):
         return None
     from barnabas.server.audit import AuditLog  # most nodes have none
 
-    return AuditLog(settings, environment, writes_to_topic=node == "broker")
+    return AuditLog(settings, environment, image, writes_to_topic=node == "broker")
 
 
 def permission_guard(

@@ -25,6 +25,10 @@ _FIRST: Final = re.compile(r"n,(?:a=((?:[^=,\x00]|=2C|=3D)+))?,\x01((?:[A-Za-z]+
 _AUTHORIZATION: Final = re.compile(r"bearer +([-_~+/.a-zA-Z0-9]+=*)", re.IGNORECASE)
 _INVALID: Final = '{"status":"invalid_token"}'
 _ANSWER: Final = b"\x01"
+_TRIMMED: Final = "".join(map(chr, range(0x21)))
+"""What Java trims from a name. Python would also trim a no-break space, and so make `admin` of another user."""
+_YEAR_10000: Final = 253_402_300_800
+"""Tokens that should never expire often end just before it. A time in milliseconds is far beyond it."""
 
 
 class BadToken(ValueError):
@@ -74,16 +78,16 @@ class TokenRules:
         if missing := self.scopes - {word for text in _texts(claims, self.scope) for word in text.split()}:
             raise BadToken(f"it lacks the scope {min(missing)}")
         name = claims.get(self.subject)
-        if not isinstance(name, str) or not name.strip():
+        if not isinstance(name, str) or not name.strip(_TRIMMED):
             raise BadToken(f"it has no {self.subject}, which would name the user")
-        return name.strip(), end
+        return name.strip(_TRIMMED), end
 
 
 def _time(claims: Claims, name: str) -> float | None:
     value = claims.get(name)
     if value is None:
         return None
-    if isinstance(value, bool) or not isinstance(value, int | float) or not 0 <= value < 1e11:
+    if isinstance(value, bool) or not isinstance(value, int | float) or not 0 <= value <= _YEAR_10000:
         raise BadToken(f"its {name} is not a time")
     return float(value)
 

@@ -25,7 +25,7 @@ from barnabas.metadata.users import SCRAM_MECHANISMS, UsersImage, token_credenti
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError
 from barnabas.server.bearer import BEARER, BearerExchange, Claims, TokenRules
 from barnabas.server.jaas_settings import find_jaas, required_jaas
-from barnabas.server.principal import Principal
+from barnabas.server.principal import BROKER, Principal
 from barnabas.server.sasl import PLAIN, SCRAM, Exchange, LoginRefused, PlainExchange, ScramExchange, TokenLogin
 from barnabas.server.settings import Settings, SettingsError
 
@@ -105,6 +105,8 @@ class Logins:
         if token is None or self._token_secret is None:
             return None
         kind, _, name = token.owner.partition(":")
+        if kind == BROKER:  # earlier releases created such tokens
+            return None
         credential = token_credential(self._token_secret, token_id, mechanism)
         owner = Principal(name, kind, token_authenticated=True)
         return TokenLogin(credential, owner, token.expiry_timestamp_ms / 1000)
@@ -169,8 +171,8 @@ class Login:
             raise RemoteProtocolError(f"{api} before the login")
         if now >= self._valid_until:
             raise RemoteProtocolError(f"{api} after the login expired (connections.max.reauth.ms)")
-        if api == "CreateDelegationToken" and self.logins.was_removed(self._user, self._mechanism):
-            raise RemoteProtocolError(f"{api} after the user was removed")  # the token would outlive the connection
+        if api.endswith("DelegationToken") and self.logins.was_removed(self._user, self._mechanism):
+            raise RemoteProtocolError(f"{api} after the user was removed")  # a token would outlive the connection
 
     def choose(self, mechanism: str, *, bare: bool) -> ErrorCode:
         """The client names a mechanism. It may do so again to renew its login."""

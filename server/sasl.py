@@ -109,6 +109,7 @@ class ScramExchange:
         self.expires: float | None = None
         self._user: Principal | None = None
         self._name = ""
+        self._by_token = False
         self._nonce = nonce
         self._credential: UserScramCredentialRecord | None = None
         self._messages = ""
@@ -116,7 +117,7 @@ class ScramExchange:
 
     def answer(self, message: bytes, now: float) -> tuple[bytes, Principal | None]:
         text = message.decode(errors="replace")
-        return self._begin(text, now) if self._credential is None else (self._end(text, self._credential))
+        return self._begin(text, now) if self._credential is None else self._end(text, self._credential, now)
 
     def _begin(self, message: str, now: float) -> tuple[bytes, Principal | None]:
         found = _CLIENT_FIRST.fullmatch(message)
@@ -125,12 +126,8 @@ class ScramExchange:
         identity, bare, name, nonce, extensions = found.groups()
         name, identity = (text.replace("=2C", ",").replace("=3D", "=") for text in (name, identity or ""))
         self._name = name
-        if "tokenauth=true" in (extensions or "").lower().split(","):
-            token = self._find_token(name)
-            if token is not None and token.expires > now:
-                self._credential, self._user, self.expires = token.credential, token.owner, token.expires
-        else:
-            self._credential, self._user = self._find(name), Principal(name)
+        self._by_token = "tokenauth=true" in (extensions or "").lower().split(",")
+        self._credential = self._look_up(now)
         if self._credential is None:
             raise self._refused()
         if identity not in ("", name):
@@ -141,9 +138,20 @@ class ScramExchange:
         self._messages = f"{bare},{reply}"
         return reply.encode(), None
 
-    def _end(self, message: str, credential: UserScramCredentialRecord) -> tuple[bytes, Principal | None]:
+    def _look_up(self, now: float) -> UserScramCredentialRecord | None:
+        if not self._by_token:
+            self._user = Principal(self._name)
+            return self._find(self._name)
+        token = self._find_token(self._name)
+        if token is None or token.expires <= now:
+            return None
+        self._user, self.expires = token.owner, token.expires
+        return token.credential
+
+    def _end(self, message: str, credential: UserScramCredentialRecord, now: float) -> tuple[bytes, Principal | None]:
         found = _CLIENT_FINAL.fullmatch(message)
-        if found is None or found[2] != self._nonce:
+        # A client can hold this message back until after its password or token was withdrawn.
+        if found is None or found[2] != self._nonce or self._look_up(now) != credential:
             raise self._refused()
         hash_name, signed = SCRAM[self._mechanism], f"{self._messages},{found[1]}".encode()
         signature = hmac.digest(credential.stored_key, signed, hash_name)

@@ -40,7 +40,7 @@ class DescribeDelegationTokenHandler:
             response.tokens = [
                 _describe(token, token_hmac(self._secret, token.token_id))
                 for token in self._cache.image.users.tokens.values()
-                if owners is None or not owners.isdisjoint((token.owner, *token.renewers))
+                if owners is None or not owners.isdisjoint((token.owner, token.requester, *token.renewers))
             ]
         request.reply(response)
 

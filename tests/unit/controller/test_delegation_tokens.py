@@ -192,3 +192,15 @@ def test_a_removed_user_who_is_still_connected_gets_no_new_token(cluster: Contro
     remove_password(cluster, "alice", 1)
     with pytest.raises(RemoteProtocolError, match="after the user was removed"):
         login.check(name, 0.0)
+
+
+@pytest.mark.parametrize("kind", ["Broker", "Broker:x"])
+def test_no_token_logs_in_as_a_broker(cluster, kind):
+    made = create(cluster, owner_principal_type=kind, owner_principal_name="1")
+    assert made.error_code == ErrorCode.INVALID_PRINCIPAL_TYPE
+
+
+def test_the_longest_lifetime_that_the_setting_allows():
+    forever = 2**63 - 1
+    made = create(ControllerHarness(tokens=TokenConfig(secret="s", max_lifetime_ms=forever, expiry_time_ms=forever)))
+    assert (made.expiry_timestamp_ms, made.max_timestamp_ms) == (forever, forever)

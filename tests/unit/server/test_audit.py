@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 import trio
 
+from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.protocol.acls import AclOperation, AclResource
 from barnabas.protocol.message import RequestMessage
 from barnabas.protocol.messages.alter_client_quotas import AlterClientQuotasRequest
@@ -126,7 +127,7 @@ async def test_a_file_that_cannot_be_written_is_told_once(tmp_path: Path, nurser
     for place, told in (("new/audit.log", 0), ("file/audit.log", 1)):
         path = tmp_path / place
         settings = Settings.of({"node.id": 1, "barnabas.audit.log.file": path})
-        audit = AuditLog(settings, Environment(threads=at_once), writes_to_topic=False)
+        audit = AuditLog(settings, Environment(threads=at_once), lambda: EMPTY_IMAGE, writes_to_topic=False)
         with capture_logs() as events:
             nursery.start_soon(audit.write_file)
             await trio.testing.wait_all_tasks_blocked()

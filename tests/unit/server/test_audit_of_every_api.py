@@ -12,6 +12,7 @@ import pytest
 import trio
 import trio.testing
 
+from barnabas.metadata.authorizer import Authorizer
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.metadata.records import DelegationTokenRecord, TopicRecord
@@ -24,6 +25,7 @@ from barnabas.server.audit import AuditLog, Outlet
 from barnabas.server.audit_lines import ACTS, SOMETIMES_ACTS, act, line, names_for, parts_of
 from barnabas.server.environment import Environment
 from barnabas.server.principal import Principal
+from barnabas.server.rights import Rights, Subject
 from barnabas.server.settings import Settings
 
 READS = re.compile(r"DESCRIBE_|LIST_|GET_|FETCH|FIND_|METADATA|OFFSET_FETCH|OFFSET_FOR_|.*_DESCRIBE$")
@@ -65,6 +67,7 @@ def request(body, client_id="app"):
     amendments = []
     return SimpleNamespace(
         principal=user,
+        subject=None,
         connection=SimpleNamespace(principal=user, closed=False),
         host="10.0.0.5",
         header=SimpleNamespace(client_id=client_id),
@@ -130,6 +133,14 @@ def test_routine_work_is_no_act():
         assert SOMETIMES_ACTS[body.API_KEY](request(body, client_id)) == is_act
 
 
+def test_an_administrator_cannot_hide_behind_the_client_id_of_a_broker():
+    asked = request(request_class(ApiKey.WRITE_TXN_MARKERS)(), "broker-1-transactions")
+    rights = Rights(Authorizer(frozenset({"User:node"})), lambda: EMPTY_IMAGE)
+    for user, is_act in (("alice", True), ("node", False)):
+        asked.subject = Subject(rights, Principal(user), asked.host)
+        assert SOMETIMES_ACTS[ApiKey.WRITE_TXN_MARKERS](asked) == is_act
+
+
 async def test_refusals_do_not_crowd_out_an_act():
     outlet, written = Outlet(lambda fields: b"dropped", most_lines=2), []
 
@@ -154,7 +165,7 @@ async def test_an_act_is_logged_if_the_client_hangs_up_and_the_node_stops(tmp_pa
     file.touch()
     file.chmod(0o644)
     settings = Settings.of({"node.id": 1, "barnabas.audit.log.file": file})
-    audit = AuditLog(settings, Environment(threads=at_once), writes_to_topic=False)
+    audit = AuditLog(settings, Environment(threads=at_once), lambda: EMPTY_IMAGE, writes_to_topic=False)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(audit.write_file)
         await trio.testing.wait_all_tasks_blocked()

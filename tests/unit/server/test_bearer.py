@@ -33,6 +33,8 @@ def first(token: str, *, identity: str = "", more: str = "") -> bytes:
         ({}, None),
         ({"exp": 991}, None),
         ({"exp": 990}, "it ended 10 s ago"),
+        ({"exp": 253_402_300_799}, None),
+        ({"exp": 1_800_000_000_000}, "its exp is not a time"),
         ({"exp": None}, "it has no exp"),
         ({"exp": "soon"}, "its exp is not a time"),
         ({"exp": True}, "its exp is not a time"),
@@ -234,3 +236,10 @@ def test_tests_can_ask_for_unsigned_tokens() -> None:
     _, user, lifetime = login.answer(first(unsigned({"alg": "none"}, {"sub": "bob", "exp": 1060})), 0.0, 1000.0)
     assert (str(user), lifetime) == ("User:bob", 60)
     login.check("Produce", 59.0)
+
+
+@pytest.mark.parametrize(
+    ("claim", "name"), [(" admin\t", "admin"), ("admin\xa0", "admin\xa0"), ("\u2003admin", "\u2003admin")]
+)
+def test_names_are_trimmed_as_in_java(claim, name):
+    assert RULES.check(GOOD | {"sub": claim}, 1000.0)[0] == name

@@ -10,10 +10,11 @@ import pytest
 
 from barnabas.client.sasl import Credentials
 from barnabas.metadata.records import UserScramCredentialRecord
+from barnabas.metadata.users import credential_of, salted
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError
 from barnabas.server.login import Logins
 from barnabas.server.principal import Principal
-from barnabas.server.sasl import SCRAM, LoginRefused, ScramExchange
+from barnabas.server.sasl import SCRAM, LoginRefused, ScramExchange, TokenLogin
 from barnabas.server.settings import Settings, SettingsError
 
 JAAS = 'org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="a b" user_bob="";'
@@ -97,6 +98,32 @@ def test_scram_refuses_other_passwords_and_other_conversations() -> None:
             scram("SCRAM-SHA-256", "alice").answer(first, 0.0)
     with pytest.raises(LoginRefused, match="different from username"):
         scram("SCRAM-SHA-256", "alice").answer(b"n,a=bob,n=alice,r=abc", 0.0)
+
+
+@pytest.mark.parametrize("by_token", [False, True])
+@pytest.mark.parametrize("change", ["none", "removed", "replaced"])
+def test_scram_does_not_finish_a_login_whose_credential_was_withdrawn(by_token: bool, change: str) -> None:
+    def credential(password: str) -> UserScramCredentialRecord:
+        return credential_of("alice", 1, b"salt", salted(1, password, b"salt", 4096), 4096)
+
+    known = {"alice": credential("secret")}
+    exchange = ScramExchange(
+        "SCRAM-SHA-256",
+        known.get,
+        "theirs",
+        lambda name: TokenLogin(known[name], Principal(name), 100.0) if name in known else None,
+    )
+    client = Credentials("SCRAM-SHA-256", "alice", "secret", is_delegation_token=by_token).conversation("abc")
+    last = client.answer(exchange.answer(client.first(), 0.0)[0])
+    assert last is not None
+    if change == "none":
+        assert exchange.answer(last, 1.0)[1] == Principal("alice")
+        return
+    known.clear()
+    if change == "replaced":
+        known["alice"] = credential("new")
+    with pytest.raises(LoginRefused, match="invalid credentials"):
+        exchange.answer(last, 1.0)
 
 
 def scram(mechanism: str, name: str) -> ScramExchange:

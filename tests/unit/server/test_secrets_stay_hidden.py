@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from barnabas.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
+from barnabas.server.audit_lines import login_refusal
 from barnabas.server.metrics import Metrics
 from barnabas.server.node_pages import node_pages
 from barnabas.server.process import passwords_in_arguments
 from barnabas.server.provided_values import note_provided
+from barnabas.server.sasl import LoginRefused
 from barnabas.server.settings import Settings, SettingsError
 
 
@@ -35,3 +39,9 @@ def test_passwords_on_the_command_line_are_found():
     names = ["ssl.key.password", "listener.name.a.plain.sasl.jaas.config"]
     settings = Settings.load(None, overrides=[f"{name}=1" for name in (*names, "node.id")])
     assert passwords_in_arguments(settings) == names
+
+
+def test_the_audit_log_does_not_show_a_provided_value_that_was_sent_as_a_user_name():
+    note_provided("${env:A}", "hunter2")
+    connection = SimpleNamespace(peer="10.0.0.5:1", software="")
+    assert login_refusal(connection, LoginRefused("no", user="hunter2"))["user"] == "User:${env:A}"
