@@ -15,6 +15,8 @@ from barnabas.cli.failures import UsageError
 from barnabas.cli.librdkafka_properties import with_java_names
 from barnabas.client.jaas import parse_jaas
 from barnabas.client.jaas_file import jaas_section, module_of
+from barnabas.client.kerberos_login import KerberosLogin
+from barnabas.client.sasl import extensions_in
 from barnabas.client.security import SecuritySettings
 from barnabas.client.tls.properties import NAMES, context_of_properties, tls_settings
 
@@ -108,15 +110,20 @@ def _login(settings: SecuritySettings, module: str, found: Mapping[str, str]) ->
     if module == "Krb5LoginModule":
         if "serviceName" in found:
             settings.setdefault("sasl_kerberos_service_name", found["serviceName"])
-        if "keyTab" in found:
-            settings["sasl_kerberos_keytab"] = found["keyTab"]
-        if "principal" in found:
-            settings["sasl_kerberos_principal"] = found["principal"]
+        login = KerberosLogin.of_options(found)
+        if login.keytab is not None:
+            settings["sasl_kerberos_keytab"] = login.keytab
+        if login.principal is not None:
+            settings["sasl_kerberos_principal"] = login.principal
+        if login.ticket_cache is not None:
+            settings["sasl_kerberos_ticket_cache"] = login.ticket_cache
         return
     if module == "OAuthBearerLoginModule":
         for option, name in _TOKEN_OPTIONS.items():
             if option in found:
                 settings.setdefault(name, found[option])  # type: ignore[misc]  # the names are in the table
+        if extensions := extensions_in(found):
+            settings["sasl_oauthbearer_extensions"] = extensions
         if any(option.startswith("ssl.") for option in found):
             settings["sasl_oauthbearer_ssl_context"] = context_of_properties(found)
         return
@@ -138,6 +145,12 @@ def _login_handler(settings: SecuritySettings, value: str) -> None:
 
 def _urlencode(settings: SecuritySettings, value: str) -> None:
     settings["sasl_oauthbearer_header_urlencode"] = value.lower() == "true"
+
+
+def _extensions(settings: SecuritySettings, value: str) -> None:
+    """librdkafka's form: `logicalCluster=lkc-1,identityPoolId=pool-1`."""
+    pairs = (pair.strip().partition("=") for pair in value.split(",") if pair.strip())
+    settings["sasl_oauthbearer_extensions"] = {name: text for name, _, text in pairs}
 
 
 _OAUTH: Final = "sasl.oauthbearer."
@@ -171,6 +184,7 @@ _TAKE: Final[Mapping[str, Callable[[SecuritySettings, str], None]]] = {
     "sasl.kerberos.service.name": _kerberos_service,
     "sasl.login.callback.handler.class": _login_handler,
     f"{_OAUTH}header.urlencode": _urlencode,
+    f"{_OAUTH}extensions": _extensions,
     **{name: _taker(name) for name in _TOKEN_SETTINGS},
     **{
         f"sasl.{name}": _taker(f"sasl.{name}")

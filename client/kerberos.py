@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, TypeAlias
 
 from barnabas.client.kafka_opts import use_kerberos_file
 from barnabas.client.kerberos_login import EXTRA, NO_LAYER, KerberosLogin, SaslError
@@ -12,6 +12,9 @@ try:
     from gssapi.raw.misc import GSSError  # pyright: ignore[reportMissingImports]
 except (ImportError, OSError):
     raise SaslError(f"GSSAPI needs the package gssapi: {EXTRA}") from None
+
+_Store: TypeAlias = dict[bytes | str, bytes | str]
+"""Where the Kerberos library finds tickets and keys."""
 
 
 class Kerberos:
@@ -25,22 +28,28 @@ class Kerberos:
         self._has_chosen = False
 
     def first(self) -> bytes:
-        login, credentials = self._login, None
-        try:
-            if login.keytab is not None:
-                name = login.principal and gssapi.Name(login.principal, gssapi.NameType.kerberos_principal)
-                store: dict[bytes | str, bytes | str] = {
-                    "client_keytab": login.keytab,
-                    "ccache": f"MEMORY:{login.principal}",
-                }
-                credentials = gssapi.Credentials(name=name or None, usage="initiate", store=store)
-            broker = gssapi.Name(f"{login.service}@{self._host}", gssapi.NameType.hostbased_service)
-            context = self._context = gssapi.SecurityContext(
-                name=broker, creds=credentials, usage="initiate", mech=gssapi.MechType.kerberos
-            )
-            return context.step() or b""
-        except GSSError as error:
-            raise SaslError(f"Could not get a Kerberos ticket: {error}") from None
+        login, reasons = self._login, []
+        stores: list[_Store | None] = []
+        if login.ticket_cache is not None:
+            stores.append({"ccache": login.ticket_cache})
+        if login.keytab is not None:
+            stores.append({"client_keytab": login.keytab, "ccache": f"MEMORY:{login.principal} {login.keytab}"})
+        for store in stores or [None]:
+            try:
+                return self._begin(store)
+            except GSSError as error:
+                reasons.append(str(error))
+        raise SaslError(f"Could not get a Kerberos ticket: {'; '.join(reasons)}")
+
+    def _begin(self, store: _Store | None) -> bytes:
+        login = self._login
+        name = gssapi.Name(login.principal, gssapi.NameType.kerberos_principal) if login.principal else None
+        credentials = gssapi.Credentials(name=name, usage="initiate", store=store, mechs=[gssapi.MechType.kerberos])
+        broker = gssapi.Name(f"{login.service}@{self._host}", gssapi.NameType.hostbased_service)
+        context = self._context = gssapi.SecurityContext(
+            name=broker, creds=credentials, usage="initiate", mech=gssapi.MechType.kerberos
+        )
+        return context.step() or b""
 
     def answer(self, challenge: bytes) -> bytes | None:
         context = self._context

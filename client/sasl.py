@@ -20,7 +20,7 @@ import binascii
 import hashlib
 import hmac
 import re
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import field
 from typing import Final, Literal, Protocol
 
@@ -64,6 +64,8 @@ class Credentials:
     is_delegation_token: bool = False
     """Whether name and password are those of a delegation token (KIP-48)."""
     kerberos: KerberosLogin | None = None
+    extensions: tuple[tuple[str, str], ...] = ()
+    """Names and values that are sent with an OAUTHBEARER token (KIP-342). See `checked_extensions`."""
 
     def __str__(self) -> str:
         return f"user {self.username}, {self.mechanism}" if self.username else self.mechanism
@@ -77,11 +79,27 @@ class Credentials:
 
             return Kerberos(self.kerberos, host)
         if self.mechanism == BEARER:
-            return Bearer(token)
+            return Bearer(token, self.extensions)
         if self.mechanism == "PLAIN":
             return Plain(self.username, self.password)
         extensions = ",tokenauth=true" if self.is_delegation_token else ""
         return Scram(_HASHES[self.mechanism], self.username, self.password, nonce, extensions)
+
+
+def checked_extensions(extensions: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+    """Raises ValueError if an OAUTHBEARER message cannot carry one of them."""
+    for name, value in extensions.items():
+        if not isinstance(name, str) or not re.fullmatch("[A-Za-z]+", name) or name == "auth":
+            raise ValueError(f"{name!r} cannot name an extension; a name has only letters, and is not auth")
+        if not isinstance(value, str) or not re.fullmatch(r"[ -~\t\r\n]+", value):
+            raise ValueError(f"the extension {name} needs printable ASCII text as its value")
+    return tuple(extensions.items())
+
+
+def extensions_in(options: Mapping[str, str]) -> dict[str, str]:
+    """The extensions among the options of Java's OAuthBearerLoginModule, such as `extension_logicalCluster`."""
+    prefix = "extension_"
+    return {name.removeprefix(prefix): value for name, value in options.items() if name.startswith(prefix)}
 
 
 class Plain:
@@ -100,10 +118,11 @@ class Plain:
 class Bearer:
     """One message with the token. If the broker rejects it, the broker waits for a reply before it fails the login."""
 
-    def __init__(self, token: str) -> None:
+    def __init__(self, token: str, extensions: tuple[tuple[str, str], ...] = ()) -> None:
         if not _TOKEN.fullmatch(token):
             raise SaslError("the token is empty, or has characters that no token has")
-        self._message: Final = f"n,,{_SEPARATOR}auth=Bearer {token}{_SEPARATOR}{_SEPARATOR}".encode()
+        fields = "".join(f"{name}={value}{_SEPARATOR}" for name, value in (("auth", f"Bearer {token}"), *extensions))
+        self._message: Final = f"n,,{_SEPARATOR}{fields}{_SEPARATOR}".encode()
 
     def first(self) -> bytes:
         return self._message

@@ -6,7 +6,7 @@ Each is a PEM file, a JKS or PKCS12 store of Java, or PEM text itself.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final, Literal, TypedDict, get_args
 
 from barnabas.client.errors import ConfigurationError
@@ -36,11 +36,13 @@ class SecuritySettings(TypedDict, total=False):
     sasl_mechanism, sasl_username, sasl_password: the login.
     sasl_kerberos_service_name, sasl_kerberos_keytab, sasl_kerberos_principal: for GSSAPI. Without a keytab, the tickets
         of `kinit` are used.
+    sasl_kerberos_ticket_cache: the file with those tickets, if it is not the default one.
     sasl_tokenauth: whether username and password are the id and the password of a delegation token. With SCRAM only.
     sasl_oauthbearer_token: for OAUTHBEARER, a function that returns a token. It may be async, and is called for each
         new connection.
     sasl_oauthbearer_token_endpoint_url, sasl_oauthbearer_client_credentials_client_id,
         sasl_oauthbearer_client_credentials_client_secret, sasl_oauthbearer_scope: get tokens at an address instead.
+    sasl_oauthbearer_extensions: names and values to send with the token, which some hosted services require.
     sasl_oauthbearer_ssl_context: TLS for that address. By default, the authorities of the system are trusted.
     """
 
@@ -62,11 +64,13 @@ class SecuritySettings(TypedDict, total=False):
     sasl_kerberos_service_name: str
     sasl_kerberos_keytab: str | None
     sasl_kerberos_principal: str | None
+    sasl_kerberos_ticket_cache: str | None
     sasl_oauthbearer_token: TokenFunction | None
     sasl_oauthbearer_token_endpoint_url: str | None
     sasl_oauthbearer_client_credentials_client_id: str | None
     sasl_oauthbearer_client_credentials_client_secret: str | None
     sasl_oauthbearer_scope: str | None
+    sasl_oauthbearer_extensions: Mapping[str, str] | None
     sasl_oauthbearer_header_urlencode: bool
     sasl_oauthbearer_ssl_context: ssl.SSLContext | None
 
@@ -134,11 +138,12 @@ def _credentials(settings: SecuritySettings) -> Credentials:
     if mechanism not in MECHANISMS:
         raise ConfigurationError(f"sasl_mechanism={mechanism!r}; it is one of {', '.join(MECHANISMS)}")
     if mechanism == BEARER:
-        return Credentials(BEARER, token=_token_source(settings))
+        return Credentials(BEARER, token=_token_source(settings), extensions=_extensions(settings))
     if mechanism == GSSAPI:
         service = settings.get("sasl_kerberos_service_name", "kafka")
         keytab, principal = settings.get("sasl_kerberos_keytab"), settings.get("sasl_kerberos_principal")
-        return Credentials(GSSAPI, kerberos=KerberosLogin(service, keytab, principal))
+        cache = settings.get("sasl_kerberos_ticket_cache")
+        return Credentials(GSSAPI, kerberos=KerberosLogin(service, keytab, principal, cache))
     username, password = settings.get("sasl_username"), settings.get("sasl_password")
     if not username or password is None:
         missing = "sasl_password" if username else "sasl_username"
@@ -149,6 +154,18 @@ def _credentials(settings: SecuritySettings) -> Credentials:
     if by_token and mechanism == "PLAIN":
         raise ConfigurationError("sasl_tokenauth needs SCRAM")
     return Credentials(mechanism, username, password, is_delegation_token=by_token)  # type: ignore[arg-type]  # one of the three
+
+
+def _extensions(settings: SecuritySettings) -> tuple[tuple[str, str], ...]:
+    from barnabas.client.sasl import checked_extensions
+
+    extensions = settings.get("sasl_oauthbearer_extensions") or {}
+    if not isinstance(extensions, Mapping):
+        raise ConfigurationError('sasl_oauthbearer_extensions must be a dict, such as {"logicalCluster": "lkc-1"}')
+    try:
+        return checked_extensions(extensions)
+    except ValueError as error:
+        raise ConfigurationError(f"sasl_oauthbearer_extensions: {error}") from None
 
 
 def _token_source(settings: SecuritySettings) -> TokenSource:

@@ -16,7 +16,7 @@ from barnabas.controller.context import RequestContext
 from barnabas.controller.election import changes_after_min_isr
 from barnabas.controller.state import ControllerState
 from barnabas.controller.topics import check_count
-from barnabas.metadata.configs import CLUSTER_DEFAULT, AlterOperation, ConfigsDelta, ResourceKey
+from barnabas.metadata.configs import CLUSTER_DEFAULT, AlterOperation, ConfigsDelta, ResourceKey, changed_list
 from barnabas.metadata.group_configs import validate_group_configs
 from barnabas.metadata.records import ConfigRecord, MetadataRecord, ResourceType
 from barnabas.metadata.topic_configs import (
@@ -189,13 +189,7 @@ def _listed(resource_type: int, name: str, operation: AlterOperation, value: str
         raise WireError(ErrorCode.INVALID_CONFIG, f"Can't {operation.name} to key {name} because its type is not LIST.")
     default = definition.default
     present = current.get(name, ",".join(default) if isinstance(default, list) else str(default or ""))
-    values = [item for item in present.split(",") if item]
-    for item in value.split(","):
-        if operation is AlterOperation.SUBTRACT:
-            values = [kept for kept in values if kept != item]
-        elif item not in values:
-            values.append(item)
-    return ",".join(values)
+    return changed_list(present, operation, value)
 
 
 def _replaced(configs: Iterable[AlterConfigsRequest.AlterableConfig], current: Mapping[str, str]) -> Changes:

@@ -145,3 +145,14 @@ def _applied(
 
 def _with_changes(values: Mapping[str, str], changes: Mapping[str, str | None]) -> dict[str, str]:
     return {name: value for name, value in {**values, **changes}.items() if value is not None}
+
+
+def changed_list(present: str, operation: int, value: str) -> str:
+    """A list setting after APPEND or SUBTRACT."""
+    values = [item for item in present.split(",") if item]
+    for item in value.split(","):
+        if operation == AlterOperation.SUBTRACT:
+            values = [kept for kept in values if kept != item]
+        elif item not in values:
+            values.append(item)
+    return ",".join(values)

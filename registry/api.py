@@ -199,11 +199,13 @@ class Api:
         deleted = call.flag("deleted")
         match call.method, *rest:
             case "GET", *_ if not rest or rest == ["schema"]:
-                found = await self._ask(partial(queries.version, subject=subject, number=number, deleted=deleted))
-                call.rights.check(Operation.READ, found.subject)  # it may be in a different context than requested
+                find = partial(queries.version, subject=subject, number=number, deleted=deleted, rights=call.rights)
+                found = await self._ask(find)
                 return Plain(self._text(call, found)) if rest else self._shown(call, found)
             case "GET", "referencedby":
-                ask = partial(queries.referenced_by, subject=subject, number=number, deleted=deleted)
+                ask = partial(
+                    queries.referenced_by, subject=subject, number=number, deleted=deleted, rights=call.rights
+                )
                 referrers = [each for each in await self._ask(ask) if call.rights.allow(Operation.READ, each.subject)]
                 return _page(call, list(dict.fromkeys(each.id for each in referrers)))
             case ("DELETE",):

@@ -52,6 +52,8 @@ class Rights:
         """None stands for all subjects together: only a rule for `*` covers them."""
         if self.rules is None:
             return True
+        while subject is not None and (stored := Subject.read(str(subject))) != subject:
+            subject = stored  # a write to `:.::.:a` is read back from the topic as one to `a`
         name = "" if subject is None or subject.context == GLOBAL_CONTEXT else str(subject)
         return any(operation in rule.operations and rule.covers(name) for rule in self.rules)
 

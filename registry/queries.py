@@ -15,7 +15,7 @@ from barnabas.registry.errors import (
 )
 from barnabas.registry.formats.library import MODULES, Library
 from barnabas.registry.guids import guid
-from barnabas.registry.permissions import Operation, Rights
+from barnabas.registry.permissions import EVERYTHING, Operation, Rights
 from barnabas.registry.records import Schema, SchemaVersion
 from barnabas.registry.registration import check
 from barnabas.registry.search import Wanted
@@ -72,11 +72,16 @@ def versions(state: State, subject: Subject, *, deleted: bool, deleted_only: boo
     return [each.version for each in found if each.is_deleted or not deleted_only]
 
 
-def version(state: State, subject: Subject, number: int | None, *, deleted: bool = False) -> SchemaVersion:
-    """A version of a subject; None stands for the latest. A subject without a context is looked for in all."""
+def version(
+    state: State, subject: Subject, number: int | None, *, deleted: bool = False, rights: Rights = EVERYTHING
+) -> SchemaVersion:
+    """A version of a subject; None stands for the latest. A subject without a context is looked for in all contexts
+    where the user may read it.
+    """
     places = [subject]
     if subject.context == DEFAULT_CONTEXT:
-        places += [Subject(context, subject.name) for context in sorted(state.contexts - {DEFAULT_CONTEXT})]
+        others = (Subject(context, subject.name) for context in sorted(state.contexts - {DEFAULT_CONTEXT}))
+        places += [other for other in others if rights.allow(Operation.READ, other)]
     for place in places:
         found = state.versions(place, deleted=deleted)
         for each in found[-1:] if number is None else found:
@@ -87,9 +92,11 @@ def version(state: State, subject: Subject, number: int | None, *, deleted: bool
     raise version_not_found(number)
 
 
-def referenced_by(state: State, subject: Subject, number: int | None, *, deleted: bool) -> list[SchemaVersion]:
+def referenced_by(
+    state: State, subject: Subject, number: int | None, *, deleted: bool, rights: Rights = EVERYTHING
+) -> list[SchemaVersion]:
     """The versions that refer to a version."""
-    found = version(state, subject, number, deleted=True)
+    found = version(state, subject, number, deleted=True, rights=rights)
     return state.referrers(found.subject, found.version, deleted=deleted)
 
 

@@ -7,10 +7,11 @@ that job, and the client agrees.
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping
 from typing import Final
 
 from barnabas.client.kafka_opts import use_kerberos_file
-from barnabas.client.kerberos_login import EXTRA, NO_LAYER
+from barnabas.client.kerberos_login import EXTRA, NO_LAYER, KerberosLogin
 from barnabas.client.sasl import GSSAPI
 from barnabas.server.kerberos_names import local_name, parse_rules
 from barnabas.server.principal import Principal
@@ -27,23 +28,44 @@ _RULES: Final = "sasl.kerberos.principal.to.local.rules"
 
 
 class KerberosListener:
-    """The key of a listener, and its rules for names."""
+    """The keys of a listener, and its rules for names.
 
-    def __init__(self, settings: Settings, listener: str, keytab: str, principal: str) -> None:
-        """Raises SettingsError if the settings or the keytab cannot be used."""
+    A host's keytab may also have the keys of other services, such as HTTP. Each service can forge tickets for its own
+    key, so only the keys of this service count. The host is left open, because a node may have several names.
+    """
+
+    def __init__(self, settings: Settings, listener: str, options: Mapping[str, str]) -> None:
+        """`options` are from the Krb5LoginModule. Raises SettingsError if the settings or the keytab cannot be used."""
         use_kerberos_file()
         rules = settings.of_listener(listener, _RULES, GSSAPI)
         assert isinstance(rules, list)
+        named = settings.of_listener(listener, "sasl.kerberos.service.name", GSSAPI)
+        login = KerberosLogin.of_options(options, str(named or ""))
         try:
             self.rules: Final = parse_rules(rules)
-            if not os.access(keytab, os.R_OK):
-                raise ValueError(f"{keytab} cannot be read")
-            self.credentials: Final = gssapi.Credentials(usage="accept", store={"keytab": keytab})
+            self.credentials: Final = _keys(login)
             # Without a realm, the principal gets the default realm from krb5.conf.
-            name = gssapi.Name(principal or "kafka", gssapi.NameType.kerberos_principal)
+            name = gssapi.Name(login.principal or "kafka", gssapi.NameType.kerberos_principal)
             self.realm: Final = str(name.canonicalize(gssapi.MechType.kerberos)).rpartition("@")[2]
         except (ValueError, GSSError) as error:
             raise SettingsError([f"{settings.place(_RULES)}: listener {listener}, GSSAPI: {error}"]) from None
+
+
+def _keys(login: KerberosLogin) -> gssapi.Credentials:
+    """Raises ValueError. Its text does not tell a request whether a file exists."""
+    if login.keytab is None:
+        raise ValueError("the Krb5LoginModule needs useKeyTab=true and a keyTab")
+    service, has_host, _ = (login.principal or "").partition("/")
+    service = service if has_host else login.service
+    name = None if login.principal == "*" else gssapi.Name(service, gssapi.NameType.hostbased_service)
+    mistake = ValueError(f"{login.keytab} cannot be read, or has no key for {service}/HOST")
+    if not os.path.isfile(login.keytab):  # reading a pipe would stop the node
+        raise mistake
+    try:
+        store: dict[bytes | str, bytes | str] = {"keytab": login.keytab}
+        return gssapi.Credentials(name=name, usage="accept", store=store, mechs=[gssapi.MechType.kerberos])
+    except GSSError:
+        raise mistake from None
 
 
 class KerberosExchange:
@@ -54,6 +76,7 @@ class KerberosExchange:
     def __init__(self, listener: KerberosListener) -> None:
         self._listener: Final = listener
         self._context: Final = gssapi.SecurityContext(creds=listener.credentials, usage="accept")
+        self._context.__DEFER_STEP_ERRORS__ = False  # else a bad ticket gets a reply, and nothing logs a refusal
         self._has_offered = False
 
     def answer(self, message: bytes, now: float) -> tuple[bytes, Principal | None]:

@@ -78,9 +78,9 @@ def _with_any_login(network: Network, settings: Settings, listener: str) -> Netw
 
 def _with_login(network: Network, settings: Settings, listener: str) -> Network:
     from barnabas.client.kerberos_login import KerberosLogin
-    from barnabas.client.sasl import GSSAPI, Credentials
+    from barnabas.client.sasl import GSSAPI, Credentials, checked_extensions, extensions_in
     from barnabas.server.bearer import BEARER
-    from barnabas.server.bearer_settings import own_token
+    from barnabas.server.bearer_settings import BearerSettings, own_token
     from barnabas.server.jaas_settings import required_jaas
     from barnabas.server.login import MECHANISMS
 
@@ -91,20 +91,25 @@ def _with_login(network: Network, settings: Settings, listener: str) -> Network:
         text = f"{mechanism} is not one of {', '.join(MECHANISMS)}, with which this node can log in to others"
         raise SettingsError([f"{settings.place(name)}: {name}: {text}"])
     if mechanism == BEARER:
-        return LoginNetwork(network, Credentials(BEARER, token=own_token(settings, listener)))
+        own = BearerSettings(settings, listener)
+        try:
+            extensions = checked_extensions(extensions_in(own.options()))
+        except ValueError as error:
+            raise own.mistake("sasl.jaas.config", error) from None
+        return LoginNetwork(network, Credentials(BEARER, token=own_token(settings, listener), extensions=extensions))
     jaas = required_jaas(settings, listener, mechanism)
     options = jaas.options
     if mechanism == GSSAPI:
         service = settings.of_listener(listener, "sasl.kerberos.service.name", GSSAPI)
         if service and options.get("serviceName", service) != service:
             raise jaas.mistake(f"serviceName is not {service}, the value of sasl.kerberos.service.name")
-        kerberos = KerberosLogin(
-            str(service or options.get("serviceName", "kafka")), options.get("keyTab"), options.get("principal")
-        )
+        kerberos = KerberosLogin.of_options(options, str(service or ""))
         return LoginNetwork(network, Credentials(GSSAPI, kerberos=kerberos))
     if "username" not in options or "password" not in options:
         raise jaas.mistake("needs a username and a password, with which this node logs in to others")
-    return LoginNetwork(network, Credentials(cast("Mechanism", mechanism), options["username"], options["password"]))
+    user, password, by_token = options["username"], options["password"], options.get("tokenauth", "").lower() == "true"
+    credentials = Credentials(cast("Mechanism", mechanism), user, password, is_delegation_token=by_token)
+    return LoginNetwork(network, credentials)
 
 
 NOT_A_NODE: Final = (

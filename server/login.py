@@ -137,10 +137,7 @@ def _kerberos(settings: Settings, listener: str) -> Callable[[], Exchange]:
     options = required_jaas(settings, listener, GSSAPI).options
     from barnabas.server.kerberos import KerberosExchange, KerberosListener  # an optional package
 
-    return partial(
-        KerberosExchange,
-        KerberosListener(settings, listener, options.get("keyTab", ""), options.get("principal", "")),
-    )
+    return partial(KerberosExchange, KerberosListener(settings, listener, options))
 
 
 class Login:

@@ -55,7 +55,7 @@ class Given:
     """A setting with its text and its place: `file:line`, a variable or `--override`.
 
     `problem` says why there is no valid setting at this place. If a config provider gave a part of the text,
-    `reference` is the text as it was written. Only that may be shown.
+    `reference` is the text as it was written. Only that may be shown. `is_requested`: it came over the network.
     """
 
     name: str
@@ -63,6 +63,7 @@ class Given:
     place: str
     problem: str | None = None
     reference: str | None = None
+    is_requested: bool = False
 
     def __repr__(self) -> str:
         return f"Given({self.name!r}, place={self.place!r})"
@@ -153,7 +154,7 @@ class Settings:
         """Like `changed`, for values that came over the network. Their references can read only what the providers of
         this node's own file allow. Without `resolve`, references are taken as plain text.
         """
-        new = [Given(name, text, self.place(name)) for name, text in changes.items()]
+        new = [Given(name, text, self.place(name), is_requested=True) for name, text in changes.items()]
         if resolve and self._providers is not None:
             new = [_provided(self._providers, entry, from_request=True) for entry in new]
         return self._copy(changes, new, apart=apart)

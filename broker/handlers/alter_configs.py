@@ -8,7 +8,7 @@ A broker that is down cannot judge anything. Any other broker may remove its set
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator, Mapping
 from typing import Any, Final, TypeAlias
 
 from barnabas.broker.changeable_settings import LISTS_OF_LISTENERS, OF_BALANCER, is_listeners
@@ -19,7 +19,7 @@ from barnabas.broker.handlers.alter_loggers import alter_loggers
 from barnabas.broker.handlers.forward import error_of
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.replication_throttle import RATES, parse_rate
-from barnabas.metadata.configs import AlterOperation, ConfigsDelta, ResourceKey
+from barnabas.metadata.configs import AlterOperation, ConfigsDelta, ResourceKey, changed_list
 from barnabas.metadata.records import ConfigRecord, ResourceType
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.alter_configs import AlterConfigsRequest, AlterConfigsResponse
@@ -27,7 +27,7 @@ from barnabas.protocol.messages.incremental_alter_configs import (
     IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResponse,
 )
-from barnabas.server.definitions import node_definitions
+from barnabas.server.definitions import node_definitions, value_text
 from barnabas.server.dispatch import Handler, Request
 
 AlterRequest: TypeAlias = AlterConfigsRequest | IncrementalAlterConfigsRequest
@@ -212,8 +212,8 @@ class AlterConfigsHandler:
         )
 
 
-def _changes(resource: AlterResource, before: Iterable[str]) -> Iterator[tuple[str, str | None]]:
-    """The new values. None removes one. The controller computes the result of appending to a list."""
+def _changes(resource: AlterResource, before: Mapping[str, str]) -> Iterator[tuple[str, str | None]]:
+    """The new values, as the controller will compute them. None removes one."""
     if isinstance(resource, AlterConfigsRequest.AlterConfigsResource):
         yield from ((name, None) for name in before)
         yield from ((config.name, config.value) for config in resource.configs)
@@ -221,6 +221,9 @@ def _changes(resource: AlterResource, before: Iterable[str]) -> Iterator[tuple[s
     for config in resource.configs:
         if config.config_operation in (AlterOperation.SET, AlterOperation.DELETE):
             yield config.name, config.value if config.config_operation == AlterOperation.SET else None
+        elif (definition := node_definitions().get(config.name)) is not None:
+            present = before.get(config.name, value_text(definition.default) or "")
+            yield config.name, changed_list(present, config.config_operation, config.value or "")
 
 
 def _with_resources(body: AlterRequest, resources: list[AlterResource]) -> AlterRequest:

@@ -83,6 +83,19 @@ def files_of(settings: TlsSettings) -> list[str]:
     return [source for source in sources if source is not None and not is_pem(source)]
 
 
+def is_store(source: str) -> bool:
+    """Whether this is PEM text, or a regular file that looks like a store or like PEM. Other files are not opened."""
+    try:
+        if is_pem(source):
+            return True
+        if not Path(source).is_file():
+            return False
+        content = _content(source)
+    except (OSError, ValueError):
+        return False
+    return is_jks(content) or is_pkcs12(content) or is_pem(_text(content))
+
+
 def shown(source: object) -> str:
     """A path or PEM text, for a message. Even a key that has lost its BEGIN line is not shown."""
     text = str(source)
@@ -126,18 +139,27 @@ def _open(source: str, password: str | None, key_password: str | None, *, with_k
     """A store, or PEM text."""
     if is_pem(source):
         return source
-    with Path(source).open("rb") as file:
-        content = file.read(_MOST_BYTES + 1)
-    if len(content) > _MOST_BYTES:
-        raise BadStore("is too large for a store of keys or certificates")
+    content = _content(source)
     if is_jks(content):
         return read_jks(content, password, key_password, with_keys=with_keys)
     if is_pkcs12(content):
         return read_pkcs12(content, password, key_password, with_keys=with_keys)
-    try:
-        text = decode_text(content, otherwise="latin-1")
-    except UnreadableText:
-        text = ""
+    text = _text(content)
     if not is_pem(text):
         raise BadStore("is neither a PEM file nor a PKCS12 or JKS store")
     return text
+
+
+def _content(path: str) -> bytes:
+    with Path(path).open("rb") as file:
+        content = file.read(_MOST_BYTES + 1)
+    if len(content) > _MOST_BYTES:
+        raise BadStore("is too large for a store of keys or certificates")
+    return content
+
+
+def _text(content: bytes) -> str:
+    try:
+        return decode_text(content, otherwise="latin-1")
+    except UnreadableText:
+        return ""

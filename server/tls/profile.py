@@ -9,6 +9,7 @@ from typing import Final
 from barnabas.client.tls.certificates import CLIENT, SERVER
 from barnabas.client.tls.properties import INSTEAD_OF_FILES, NAMES, kafka_name, tls_settings
 from barnabas.client.tls.settings import TlsMistake
+from barnabas.client.tls.stores import is_store, shown
 from barnabas.server.certificate_names import parse_rules
 from barnabas.server.definitions import value_text
 from barnabas.server.endpoints import controller_listener_names, inter_broker_listener, security_protocol
@@ -33,6 +34,7 @@ class Profile:
         self._values: Final = {name: value_text(settings.of_listener(listener, name)) or "" for name in ALL_NAMES}
         self._refuse_unknown_names()
         self._prefer_own_stores()
+        self._check_requested_files()
         with self.reporting():
             self.tls: Final = tls_settings(self._values, connects=connects)
         try:
@@ -68,8 +70,8 @@ class Profile:
     def mistake(self, name: str, reason: object) -> SettingsError:
         """`name` is Kafka's name of a setting, or the client's."""
         name = kafka_name(name, self._values)
-        shown = self._prefix + name if self._is_own(name) else name
-        return SettingsError([f"{self._settings.place(shown)}: {shown}: {reason}"])
+        written = self._prefix + name if self._is_own(name) else name
+        return SettingsError([f"{self._settings.place(written)}: {written}: {reason}"])
 
     @contextmanager
     def reporting(self) -> Iterator[None]:
@@ -97,6 +99,13 @@ class Profile:
 
                 hint = "".join(f"; did you mean {each}?" for each in get_close_matches(name, ALL_NAMES, n=1))
                 raise self.mistake(name, f"is not a known setting{hint}")
+
+    def _check_requested_files(self) -> None:
+        """A request must neither learn which other files exist, nor make the node wait on a pipe or a device."""
+        for name in ("ssl.keystore.location", "ssl.truststore.location"):
+            given, path = self._settings.given.get(self._prefix + name), self._values[name]
+            if given is not None and given.is_requested and path and not is_store(path):
+                raise self.mistake(name, f"{shown(path)} is not a PEM file or a store that this broker can read")
 
     def _prefer_own_stores(self) -> None:
         """A listener's own PEM text replaces the file of all listeners, and the reverse."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import ssl
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -11,6 +12,7 @@ import trio
 import trustme
 
 from barnabas.client.connection import ConnectionLost, connect
+from barnabas.metadata.configs import AlterOperation
 from barnabas.net.tls import TlsNetwork
 from barnabas.net.transport import Network
 from barnabas.protocol.errors import ErrorCode
@@ -117,3 +119,35 @@ async def test_the_brokers_own_listener_moves(tmp_path: Path) -> None:
         assert await alter(cluster, listeners=f"PLAINTEXT://{HOST}:{port}") == (ErrorCode.NONE, None)
         await sees(cluster.network, others, {1: port, 2: others})
         await sees(cluster.network, port, {1: port, 2: others})
+
+
+async def test_a_request_does_not_learn_which_files_exist(tmp_path: Path) -> None:
+    (tmp_path / "text").write_text("hello")
+    os.mkfifo(tmp_path / "pipe")
+    async with in_process_cluster(tmp_path, controllers=1, brokers=1) as cluster:
+        both = f"PLAINTEXT://{HOST}:{cluster._broker_ports[1]},SECURE://{HOST}:{free_base_port(1, 0)}"
+        for store in ("keystore", "truststore"):
+            for name in ("missing", "text", "text/below", "1", "pipe"):
+                changes = {f"listener_name_secure_ssl_{store}_location": str(tmp_path / name)}
+                _, reason = await alter(cluster, listeners=both, listener_security_protocol_map=PROTOCOLS, **changes)
+                assert str(reason).endswith(f"{name} is not a PEM file or a store that this broker can read")
+
+
+async def test_a_list_is_tried_when_items_are_added_or_removed(tmp_path: Path) -> None:
+    async with in_process_cluster(tmp_path, controllers=1, brokers=1) as cluster:
+        both = f"PLAINTEXT://{HOST}:{cluster._broker_ports[1]},SECURE://{HOST}:{(port := free_base_port(1, 0))}"
+        (tmp_path / "keys").mkdir()
+        file, trusting = certificate(tmp_path / "keys", cluster.network)
+        wanted = {"listener_security_protocol_map": PROTOCOLS, "listener_name_secure_ssl_keystore_location": file}
+        assert await alter(cluster, listeners=both, **wanted) == (ErrorCode.NONE, None)
+        await sees(trusting, port, {1: port})
+        new = IncrementalAlterConfigsRequest
+        for name, operation, value, reason in (
+            ("ssl.cipher.suites", AlterOperation.APPEND, "NONSENSE", "is not a known cipher suite"),
+            ("ssl.enabled.protocols", AlterOperation.SUBTRACT, "TLSv1.2", ""),
+        ):
+            config = new.AlterableConfig(name=name, value=value, config_operation=operation)
+            resource = new.AlterConfigsResource(resource_type=4, resource_name="1", configs=[config])
+            [answer] = (await cluster.ask(1, new(resources=[resource]))).responses
+            assert bool(answer.error_code) == bool(reason)
+            assert reason in (answer.error_message or "")

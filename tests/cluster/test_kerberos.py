@@ -10,9 +10,14 @@ import aiokafka
 import kafka
 import pytest
 
+from barnabas.cli.security_properties import security_settings
 from barnabas.client import blocking
 from barnabas.client.errors import AuthenticationFailed
-from barnabas.client.security import SecuritySettings
+from barnabas.client.sasl import SaslError
+from barnabas.client.security import SecuritySettings, security_of
+from barnabas.server.login import Logins
+from barnabas.server.sasl import LoginRefused
+from barnabas.server.settings import Settings, SettingsError
 from barnabas.testing import embedded
 from kerberos import REALM, Kerberos, broker_settings, missing, running_kerberos
 from waiting import SECONDS
@@ -86,3 +91,55 @@ def test_aiokafka(bootstrap: str, alice: Path) -> None:
             return int((await producer.send_and_wait("t", b"1")).offset)
 
     assert asyncio.run(run()) >= 0
+
+
+@pytest.fixture(scope="module")
+def host_keytab(realm: Kerberos) -> Path:
+    return realm.keytab("kafka/one", "kafka/other", "HTTP/one")
+
+
+def listener(options: str) -> Logins:
+    jaas = f"Krb5LoginModule required useKeyTab=true {options};"
+    return Logins(Settings.of({"sasl.enabled.mechanisms": "GSSAPI", "sasl.jaas.config": jaas}), "A")
+
+
+def user_at(logins: Logins, options: str = "", host: str = "one") -> str:
+    """The user that a command becomes with these options of its Krb5LoginModule."""
+    properties = {"security.protocol": "SASL_PLAINTEXT", "sasl.jaas.config": f"Krb5LoginModule required {options};"}
+    credentials = security_of(security_settings(Path("client.properties"), properties)).credentials
+    client, exchange = credentials.conversation("", host=host), logins.exchange("GSSAPI")
+    reply, user = exchange.answer(client.first(), 0.0)
+    while user is None:
+        reply, user = exchange.answer(client.answer(reply), 0.0)
+    return user.name
+
+
+def test_a_listener_takes_only_tickets_for_its_service(host_keytab: Path, alice: Path) -> None:
+    logins = listener(f'keyTab="file:{host_keytab}" principal="kafka/one@{REALM}"')
+    assert user_at(logins) == user_at(logins, host="other") == "alice"
+    with pytest.raises(LoginRefused):
+        user_at(logins, "serviceName=HTTP")
+    assert user_at(listener(f'keyTab="{host_keytab}" principal="*"'), "serviceName=HTTP") == "alice"
+
+
+def test_a_keytab_without_the_key_looks_like_a_missing_one(alice: Path, tmp_path: Path) -> None:
+    for path in (alice, tmp_path, tmp_path / "missing", Path(__file__)):
+        with pytest.raises(SettingsError, match=r"cannot be read, or has no key for kafka/HOST$"):
+            listener(f'keyTab="{path}" principal="kafka/one"')
+
+
+def test_the_options_of_a_client_choose_the_user(realm: Kerberos, host_keytab: Path, alice: Path) -> None:
+    logins = listener(f'keyTab="{host_keytab}" principal="kafka/one"')
+    bob, carol, cache = realm.keytab("bob"), realm.keytab("carol"), realm.directory / "bobs-tickets"
+    realm.run("kinit", "-c", str(cache), "-k", "-t", str(bob), "bob")
+    for options, user in {
+        f'useTicketCache=true ticketCache="{cache}"': "bob",
+        f'useTicketCache=true ticketCache="{cache}.no" useKeyTab=true keyTab="{carol}" principal=carol': "carol",
+        f'useTicketCache=true useKeyTab=false keyTab="{bob}"': "alice",
+        f'useKeyTab=true keyTab="{bob}"': "bob",
+        f'useKeyTab=true keyTab="{carol}"': "carol",
+    }.items():
+        assert user_at(logins, options) == user, options
+    for options in (f'useTicketCache=true ticketCache="{cache}.no"', "useTicketCache=true principal=bob"):
+        with pytest.raises(SaslError, match="Could not get a Kerberos ticket"):
+            user_at(logins, options)

@@ -8,6 +8,9 @@ import pytest
 
 from barnabas.cli.access import Asked, resolve
 from barnabas.cli.failures import UsageError
+from barnabas.cli.security_properties import security_settings
+from barnabas.client.errors import ConfigurationError
+from barnabas.client.security import security_of
 from command_harness import FakeAdmin, Run
 
 PROPERTIES = r"""
@@ -100,3 +103,27 @@ def test_what_cannot_be_followed_is_refused(tmp_path: Path, line: str, complaint
     file.write_text(line)
     with pytest.raises(UsageError, match=complaint):
         resolve(Asked(command_config=file), {"HOME": str(tmp_path)})
+
+
+def bearer_message(more):
+    settings = security_settings(
+        Path("f"), {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "OAUTHBEARER", **more}
+    )
+    return security_of({**settings, "sasl_oauthbearer_token": str}).credentials.conversation("", "abc").first()
+
+
+@pytest.mark.parametrize(
+    "more",
+    [
+        {"sasl.jaas.config": "OAuthBearerLoginModule required extension_cluster='lkc-1' extension_pool='a=b';"},
+        {"sasl.oauthbearer.extensions": "cluster=lkc-1, pool=a=b"},
+    ],
+)
+def test_extensions_are_sent_with_the_token(more):
+    assert bearer_message(more) == b"n,,\x01auth=Bearer abc\x01cluster=lkc-1\x01pool=a=b\x01\x01"
+
+
+@pytest.mark.parametrize("text", ["auth=x", "a_b=x", "a", "a=\x01b=c"])
+def test_extensions_that_cannot_be_sent(text):
+    with pytest.raises(ConfigurationError, match="sasl_oauthbearer_extensions"):
+        bearer_message({"sasl.oauthbearer.extensions": text})

@@ -118,11 +118,21 @@ async def test_a_name_in_another_context_needs_a_permission_there(registry: Memo
     """Without a context, a name is looked for in all."""
     await registry.register(":.hidden:b", **TEXT)
     registry.rights = rights("read b")
-    assert await registry.refused("GET /subjects/b/versions/1") == (
-        40301,
-        "User is denied operation Read on Subject: :.hidden:b",
-    )
+    for line in ("GET /subjects/b/versions/1", "GET /subjects/b/versions/1/referencedby"):
+        assert await registry.refused(line) == (40401, "Subject 'b' not found.")
     assert (await registry.refused("GET /contexts/.hidden/subjects/b/versions"))[0] == 40301
+    registry.rights = rights("read b", "read :.hidden:*")
+    assert (await registry("GET /subjects/b/versions/1"))["subject"] == ":.hidden:b"
+
+
+async def test_a_doubled_context_does_not_lead_out_of_the_allowed_ones(registry: MemoryRegistry) -> None:
+    registry.rights = rights("all :.*")
+    for line, body in (
+        ("POST /subjects/:.::.:secret/versions", TEXT),
+        ("PUT /config/:.::.:secret", {"compatibility": "NONE"}),
+        ("PUT /config/:.::.__GLOBAL:", {"compatibility": "NONE"}),
+    ):
+        assert (await registry.refused(line, body))[0] == 40301, line
 
 
 async def test_references_can_only_be_to_what_the_user_may_read(registry: MemoryRegistry) -> None:
