@@ -15,8 +15,8 @@ from barnabas.broker.abandoned_members import AbandonedMembers
 from barnabas.protocol.api_keys import ApiKey
 
 if TYPE_CHECKING:
-    from barnabas.broker.handlers.group_requests import Decide
     from barnabas.broker.shards.coordinators import Coordinators
+    from barnabas.replicated.answers import Decision
     from barnabas.replicated.groups.machine import GroupCoordinator
     from barnabas.server.connection import Connection
     from barnabas.server.dispatch import Request
@@ -62,7 +62,7 @@ class LateRequests:
             del self._heard[group_id, member_id]
             self._submit(group_id, lambda machine, now, _: machine.lost(group_id, member_id, now))
 
-    def _submit(self, group_id: str, decide: Decide) -> None:
+    def _submit(self, group_id: str, decide: Callable[[GroupCoordinator, float, int], Decision]) -> None:
         for shard in self._coordinators.shards():
             if shard.partition == self._coordinators.partition_for(group_id):
                 shard.submit(decide)
