@@ -14,9 +14,11 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import field
 from typing import Final
 
+from barnabas.client.jaas import unescaped
 from barnabas.metadata.configs import ConfigsImage
 from barnabas.protocol.dataclass import dataclass
 from barnabas.server.logging import get_logger
+from barnabas.server.provided_values import hidden
 from barnabas.server.security_settings import KERBEROS_RENEWAL, NO_KERBEROS_RENEWAL, check_security_values
 from barnabas.server.settings import CONFIG_PROVIDERS, Settings, SettingsError
 
@@ -223,7 +225,8 @@ class ChangeableSettings:
                 if part.attempt is not None:
                     await part.attempt(settings)
             except SettingsError as error:
-                raise ValueError("; ".join(error.mistakes)) from None
+                sent = " ".join(f"{name} {value} {unescaped(value)}" for name, value in wanted.items())
+                raise ValueError(hidden("; ".join(error.unhidden), known=sent)) from None
             for given in settings.unread():
                 if given.name in changed and given.name.startswith(OF_LISTENER) and not _is_spare(given.name):
                     raise ValueError(f"{given.name} would have no effect: no listener of this broker uses it")
@@ -266,7 +269,7 @@ class ChangeableSettings:
         try:
             return settings, part.prepare(settings)
         except Exception as error:  # noqa: BLE001 - raised again below, because any error may quote a value
-            reasons = error.mistakes if isinstance(error, SettingsError) else []
+            reasons = error.unhidden if isinstance(error, SettingsError) else []
         harmless = self._mistakes_without_providers(part, values)
         withheld = f"{', '.join(provided)}: not usable; the reason is left out, because it may quote a config provider"
         raise SettingsError([reason for reason in reasons if reason in harmless] or [withheld])
@@ -275,5 +278,5 @@ class ChangeableSettings:
         try:
             part.prepare(self._settings.requested(values, apart=True, resolve=False))
         except SettingsError as error:
-            return error.mistakes
+            return error.unhidden
         return []

@@ -131,7 +131,7 @@ class _Tokens:
         if self.at_end or not (self._left[0]["word"] or self._left[0]["quote"]):
             raise self.mistake(what)
         token = self._left.popleft()
-        return token["word"] or _ESCAPE.sub(_unescaped, token["quoted"])
+        return token["word"] or unescaped(token["quoted"])
 
     def skip(self, sign: str) -> bool:
         is_next = not self.at_end and self._left[0][0] == sign
@@ -148,6 +148,11 @@ class _Tokens:
             return ValueError(f"expected {expected} at the end")
         lines = re.split(r"\r\n?|\n", self._source[: self._left[0].start()])
         return ValueError(f"expected {expected} in line {len(lines)}, column {len(lines[-1]) + 1}")
+
+
+def unescaped(text: str) -> str:
+    """What the text means inside quotes."""
+    return _ESCAPE.sub(_unescaped, text)
 
 
 def _unescaped(escape: re.Match[str]) -> str:

@@ -31,7 +31,7 @@ _pattern: re.Pattern[str] | None = None
 def note_provided(reference: str, value: str) -> None:
     """Hide this value from now on."""
     global _pattern, _references
-    forms = {form.lower() for piece in _pieces(value) for form in (piece, repr(piece)[1:-1], json.dumps(piece)[1:-1])}
+    forms = {form for piece in _pieces(value) for form in _forms(piece)}
     if new := forms - _references.keys():
         _references = {**_references, **dict.fromkeys(new, reference)}
         _pattern = re.compile("|".join(map(_matcher, sorted(_references, key=len, reverse=True))), re.IGNORECASE)
@@ -48,11 +48,21 @@ def has_provided() -> bool:
     return _pattern is not None
 
 
-def hidden(text: str) -> str:
-    """The text with references in place of provided values."""
+def hidden(text: str, *, known: str = "") -> str:
+    """The text with references in place of provided values.
+
+    `known` is what the reader has sent. That stays as it is, because hiding it would tell the reader that it is a
+    provided value. One request could then check thousands of guesses.
+    """
     if _pattern is None:
         return text
-    return _pattern.sub(lambda found: _references.get(found[0].lower(), "[hidden]"), text)
+    own = " ".join(_forms(known) | _forms(known.upper()))
+
+    def replacement(found: re.Match[str]) -> str:
+        piece = found[0].lower()
+        return found[0] if piece in own else _references.get(piece, "[hidden]")
+
+    return _pattern.sub(replacement, text)
 
 
 def hidden_within(value: Any) -> Any:
@@ -65,6 +75,11 @@ def hidden_within(value: Any) -> Any:
         return [hidden_within(each) for each in value]
     text = value if isinstance(value, str) else repr(value)
     return value if (shown := hidden(text)) == text else shown
+
+
+def _forms(text: str) -> set[str]:
+    """The ways in which messages quote it, in lower case."""
+    return {form.lower() for form in (text, repr(text)[1:-1], json.dumps(text)[1:-1])}
 
 
 def _pieces(value: str) -> Iterator[str]:

@@ -47,6 +47,8 @@ class SettingsError(Exception):
 
     def __init__(self, mistakes: Sequence[str]) -> None:
         self.mistakes: Final = [hidden(mistake) for mistake in mistakes]
+        self.unhidden: Final = list(mistakes)
+        """The same lines, which may still quote what config providers gave."""
         super().__init__("\n".join(self.mistakes))
 
 

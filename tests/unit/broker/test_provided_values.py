@@ -12,6 +12,7 @@ from barnabas.broker.changeable_settings import ChangeableSettings, is_changeabl
 from barnabas.broker.config_view import ConfigView
 from barnabas.broker.handlers.describe_configs import DescribeConfigsHandler
 from barnabas.broker.metadata_cache import MetadataCache
+from barnabas.client.jaas import unescaped
 from barnabas.metadata.configs import ConfigsDelta, ConfigsImage
 from barnabas.metadata.records import ConfigRecord, ResourceType
 from barnabas.protocol import codec
@@ -19,6 +20,7 @@ from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest
 from barnabas.server.definitions import node_definitions
 from barnabas.server.failure import NodeFailure
 from barnabas.server.logging import get_logger
+from barnabas.server.provided_values import forget_provided
 from barnabas.server.settings import Settings, SettingsError
 
 SECRET = "Marker-one,marker-two"
@@ -137,6 +139,40 @@ async def test_a_reason_that_does_not_depend_on_the_value_is_told(allowing):
 
     with pytest.raises(ValueError, match=r"^the password is wrong$"):
         await broker(allowing, prepare).check(configs({NAME: "${env:OPEN}"}), [NAME])
+
+
+async def answer_to(value, secret, monkeypatch, transform=str):
+    """The answer of a broker whose file has this secret, and whose messages quote the value."""
+
+    def prepare(settings):
+        raise SettingsError([f"{transform(settings.free_text(NAME))} is no type"])
+
+    forget_provided()
+    monkeypatch.setenv("OPEN", secret)
+    file = {"ssl.key.password": "${env:OPEN}", "config.providers.env.param.allowlist.pattern": "OPEN"}
+    with pytest.raises(ValueError, match=r"is no type|is left out") as failed:
+        await broker(Settings.of(PROVIDERS | file), prepare).check(configs({NAME: value}), [NAME])
+    return str(failed.value)
+
+
+@pytest.mark.parametrize(
+    ("value", "transform"),
+    [
+        ("letmein hunter22 qwerty", str),
+        ("letmein hunter22 qwerty", str.upper),
+        (r"letmein \150unter22", unescaped),
+        ("${env:OPEN}", str),
+        ("${env:OPEN} hunter22", str),
+    ],
+)
+async def test_an_answer_is_the_same_whatever_the_provided_value_is(value, transform, monkeypatch):
+    secrets = ("hunter22", "hunter23", "abc", "12345", "two words")
+    assert len({await answer_to(value, secret, monkeypatch, transform) for secret in secrets}) == 1
+
+
+async def test_an_answer_hides_a_value_that_the_file_took_from_a_provider(monkeypatch):
+    answer = await answer_to("letmein", "hunter22", monkeypatch, lambda _: "hunter22")
+    assert answer == "${env:OPEN} is no type"
 
 
 def test_no_setting_of_the_file_shows_a_provided_value():

@@ -83,8 +83,8 @@ def test_a_nodes_settings(place: Path) -> None:
 def test_a_clients_file(place: Path) -> None:
     file = place / "client.properties"
     lines = [f"{name}={value}" for name, value in PROVIDERS.items()]
-    file.write_text("\n".join([*lines, f"ssl.truststore.password=${{dir:{place}:two}}"]))
-    assert resolve(Asked(command_config=file), {}).security == {"ssl_ca_password": "second"}
+    file.write_text("\n".join([*lines, f"ssl.key.password=${{dir:{place}:two}}"]))
+    assert resolve(Asked(command_config=file), {}).security == {"ssl_key_password": "second"}
     file.write_text("\n".join([*lines, "client.id=${env:NOTHING}"]))
     with pytest.raises(UsageError, match="no environment variable NOTHING"):
         resolve(Asked(command_config=file), {})
