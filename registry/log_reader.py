@@ -73,16 +73,20 @@ class LogReader:
 
     async def _catch_up(self) -> int:
         consumer = self._catching_up
+        known = self.next  # the other consumer may read past `end` while the broker's answer is on its way
         end = (await consumer.offsets({self.place: "latest"}))[self.place]
-        if end < self.next:
-            text = f"{self.place[0]} ends before the offset already read. If it was deleted, start the registry again"
-            raise store_failed(text)
+        self._check_end(end, known)
         if end > self.next:
             await consumer.assign({self.place: self.next}, stop_at_end=True)
             async for records in consumer.batches():
                 self._take(records)
             self._advance(consumer.position(*self.place))
         return self.next
+
+    def _check_end(self, end: int, known: int) -> None:
+        if end < known:
+            text = f"{self.place[0]} ends before the offset already read. If it was deleted, start the registry again"
+            raise store_failed(text)
 
     async def wait_for(self, offset: int) -> None:
         """Wait until the record at this offset has been replayed."""

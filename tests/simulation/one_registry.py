@@ -14,6 +14,7 @@ from tests.simulation.scripted import play, until
 from tests.simulation.setting_life import ONE_BROKER
 
 from barnabas.client.cluster import Cluster as ClientCluster
+from barnabas.client.consumer import Consumer
 from barnabas.client.errors import TimedOut
 from barnabas.client.producer import Producer
 from barnabas.registry.decision import Decision
@@ -108,6 +109,34 @@ def lose_an_answer(seed: int) -> None:
                 raise Violation(f"a change that has happened is answered with: {error}") from None
         if deleted != [1]:
             raise Violation(f"version 1 was deleted, and the answer is {deleted}")
+
+    play_registry(script, seed)
+
+
+def write_while_a_node_catches_up(seed: int) -> None:
+    """Violation if a request fails because the log grew while the node asked for its end."""
+    offsets, delayed = Consumer.offsets, list[int]()
+
+    async def script(cluster: Cluster, client: ClientCluster, nursery: trio.Nursery) -> None:
+        one, other = Node(), Node()
+
+        async def answer_late(consumer: Consumer[Any, Any], wanted: Any) -> Any:
+            found = await offsets(consumer, wanted)
+            if not delayed:
+                delayed.append(1)
+                await other.register("A")
+                await one.reader.wait_for(0)
+            return found
+
+        for node in (one, other):
+            await node.start(client, nursery)
+        with mock.patch.object(Consumer, "offsets", answer_late):
+            try:
+                given = await one.register("B")
+            except RegistryError as error:
+                raise Violation(f"a healthy registry answers: {error}") from None
+        if given != 2:
+            raise Violation(f"the second schema has id {given}")
 
     play_registry(script, seed)
 

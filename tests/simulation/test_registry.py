@@ -17,6 +17,10 @@ def test_a_commit_whose_answer_is_lost_happens_once() -> None:
     one_registry.lose_an_answer(1)
 
 
+def test_the_log_may_grow_while_a_node_asks_for_its_end() -> None:
+    one_registry.write_while_a_node_catches_up(1)
+
+
 def test_a_long_schema_is_compared_with_what_was_written_meanwhile() -> None:
     one_registry.write_before_a_long_schema(1)
 

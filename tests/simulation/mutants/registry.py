@@ -55,7 +55,17 @@ def _first_texts(original: Callable[..., Any], library: Library, state: Any, sub
     return vars(library).setdefault("texts", {}).setdefault(schema, original(library, state, subject, schema))
 
 
+def _with_latest_offset(original: Callable[..., Any], reader: LogReader, end: int, known: int) -> None:
+    original(reader, end, reader.next)
+
+
 MUTANTS: Final = (
+    Mutant(
+        "the registry compares the end of its log with what it has read since it asked",
+        (wrapped(LogReader, "_check_end", _with_latest_offset),),
+        seed=1,
+        alone=one_registry.write_while_a_node_catches_up,
+    ),
     Mutant(
         "a new version of a schema does not inherit the rules of the latest one",
         (Patch(search, "inherited", lambda schema, *_: schema),),
