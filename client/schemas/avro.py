@@ -8,8 +8,9 @@ from typing import Any, Final
 from fastavro import schemaless_reader, schemaless_writer
 
 from barnabas.client.schemas.avro_derived import avro_schema
-from barnabas.client.schemas.avro_json import from_json, to_json, with_named_texts
+from barnabas.client.schemas.avro_json import from_json, to_json
 from barnabas.client.schemas.avro_tables import FIELD, tables
+from barnabas.client.schemas.avro_values import check_of
 from barnabas.client.schemas.schema import Schema, WithReferences
 from barnabas.client.schemas.typed import Shape, Shapes
 from barnabas.protocol.schema_languages.avro_parser import parse_avro
@@ -31,6 +32,7 @@ class AvroFormat:
         self._is_inside: Final = reader is not None or type.kind != "record"  # fastavro resolves names only in records
         try:
             self._schema: Final = tables(type, inside=self._is_inside)
+            self._check: Final = check_of(type)
             self._reader: Final = None if reader is None else tables(_parse(reader), inside=True)
         except RecursionError:
             raise ValueError("the schema is nested too deeply") from None
@@ -41,20 +43,16 @@ class AvroFormat:
     def encode(self, value: Any) -> bytes:
         if self._shape.out is not None:
             value = self._shape.out(value)
-        if self._is_bytes:
-            return bytes(value)  # without a length, as other clients do it
-        whole = {FIELD: value} if self._is_inside else value
+        data = BytesIO()
         try:
-            try:
-                return self._written(whole)
-            except ValueError:
-                return self._written(with_named_texts(whole, self._schema, self._schema["__named_schemas"]))
+            value = self._check(value)
+            if self._is_bytes:
+                return bytes(value)  # without a length, as other clients do it
+            schemaless_writer(data, self._schema, {FIELD: value} if self._is_inside else value)
         except (TypeError, ValueError, KeyError, AttributeError, OverflowError) as error:
             raise ValueError(str(error).removesuffix(f" on field {FIELD}")) from error
-
-    def _written(self, value: Any) -> bytes:
-        data = BytesIO()
-        schemaless_writer(data, self._schema, value)
+        except RecursionError:
+            raise ValueError("it is nested too deeply") from None
         return data.getvalue()
 
     def encode_json(self, value: Any) -> bytes:

@@ -63,23 +63,6 @@ def from_json(value: Any, schema: Any, named: Named) -> Any:
     return value
 
 
-def with_named_texts(value: Any, schema: Any, named: Named) -> Any:
-    """A Python value in which each text in a union names its type. fastavro would take it for a date, and fail."""
-    if isinstance(schema, list):
-        fitting = [each for each in schema if _fits(value, each, named)]
-        if isinstance(value, str):
-            return next(((_name(each), value) for each in fitting if _name(each) in ("string", *named)), value)
-        return with_named_texts(value, fitting[0], named) if fitting else value
-    definition = _definition(schema, named)
-    if isinstance(value, list) and "items" in definition:
-        return [with_named_texts(each, definition["items"], named) for each in value]
-    if isinstance(value, dict):
-        types = {field["name"]: field["type"] for field in definition.get("fields", ())}
-        rest = definition.get("values", "null")
-        return {name: with_named_texts(each, types.get(name, rest), named) for name, each in value.items()}
-    return value
-
-
 def _definition(schema: Any, named: Named) -> Mapping[str, Any]:
     found = named.get(schema, {"type": schema}) if isinstance(schema, str) else schema
     return cast("Mapping[str, Any]", found)

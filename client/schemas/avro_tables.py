@@ -39,7 +39,7 @@ class _Maker:
             return type.name
         if type.kind == "union":
             return [self.of(branch) for branch in type.branches]
-        found: dict[str, Any] = {"type": type.kind, **_logical(type)}
+        found: dict[str, Any] = {"type": type.kind, **logical_type(type)}
         if type.name:
             self.named[type.name] = found
             found |= {"name": type.name, "aliases": list(type.aliases)}
@@ -78,7 +78,7 @@ class _Maker:
         return value.encode("latin-1", "replace") if type.kind in ("bytes", "fixed") else value
 
 
-def _logical(type: AvroType) -> dict[str, Any]:
+def logical_type(type: AvroType) -> dict[str, Any]:
     """The attributes of its logical type. Avro's specification says to ignore an invalid one."""
     name = type.properties.get("logicalType")
     if name != "decimal" or type.kind not in ("bytes", "fixed"):
