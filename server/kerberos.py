@@ -76,7 +76,8 @@ class KerberosExchange:
     def __init__(self, listener: KerberosListener) -> None:
         self._listener: Final = listener
         self._context: Final = gssapi.SecurityContext(creds=listener.credentials, usage="accept")
-        self._context.__DEFER_STEP_ERRORS__ = False  # else a bad ticket gets a reply, and nothing logs a refusal
+        # By default, the library answers a bad ticket and raises later, so nothing would log the refusal.
+        setattr(self._context, "__DEFER_STEP_ERRORS__", False)  # noqa: B010 - its types lack the name
         self._has_offered = False
 
     def answer(self, message: bytes, now: float) -> tuple[bytes, Principal | None]:

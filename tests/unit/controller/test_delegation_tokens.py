@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import base64
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from barnabas.broker.handlers.describe_delegation_token import DescribeDelegationTokenHandler
 from barnabas.cli.log_values import readable
 from barnabas.cli.metadata import described
 from barnabas.cli.metadata_secrets import without_secrets
@@ -23,6 +25,7 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
 from barnabas.protocol.messages.alter_user_scram_credentials import AlterUserScramCredentialsRequest as AlterUsers
 from barnabas.protocol.messages.create_delegation_token import CreateDelegationTokenRequest as Create
+from barnabas.protocol.messages.describe_delegation_token import DescribeDelegationTokenRequest as Describe
 from barnabas.protocol.messages.expire_delegation_token import ExpireDelegationTokenRequest as Expire
 from barnabas.protocol.messages.renew_delegation_token import RenewDelegationTokenRequest as Renew
 from barnabas.server.dispatch import API_NAMES
@@ -182,12 +185,13 @@ def test_a_removed_user_loses_the_tokens(cluster: ControllerHarness) -> None:
     assert [*cluster.image.users.tokens] == [carols.token_id]
 
 
-def test_a_removed_user_who_is_still_connected_gets_no_new_token(cluster: ControllerHarness) -> None:
+@pytest.mark.parametrize("verb", ["CREATE", "DESCRIBE", "RENEW"])
+def test_a_removed_user_who_is_still_connected_gets_no_new_token(cluster: ControllerHarness, verb: str) -> None:
     set_password(cluster, "alice", 1)
     settings = Settings.of({"sasl.enabled.mechanisms": "SCRAM-SHA-256"})
     login = Logins(settings, "A", lambda: cluster.image.users).begin()
     login._user, login._mechanism = ALICE, "SCRAM-SHA-256"
-    name = API_NAMES[ApiKey.CREATE_DELEGATION_TOKEN]
+    name = API_NAMES[ApiKey[f"{verb}_DELEGATION_TOKEN"]]
     login.check(name, 0.0)
     remove_password(cluster, "alice", 1)
     with pytest.raises(RemoteProtocolError, match="after the user was removed"):
@@ -204,3 +208,14 @@ def test_the_longest_lifetime_that_the_setting_allows():
     forever = 2**63 - 1
     made = create(ControllerHarness(tokens=TokenConfig(secret="s", max_lifetime_ms=forever, expiry_time_ms=forever)))
     assert (made.expiry_timestamp_ms, made.max_timestamp_ms) == (forever, forever)
+
+
+@pytest.mark.parametrize(("name", "found"), [("alice", 1), ("bob", 1), ("carol", 1), ("dora", 0)])
+def test_a_token_is_found_by_its_owner_its_renewer_and_its_requester(cluster, name, found):
+    create(cluster, CAROL, owner_principal_type="User", owner_principal_name="alice")
+    parts = SimpleNamespace(cache=cluster, settings=Settings.of({"delegation.token.secret.key": "s"}))
+    body = Describe(owners=[Describe.DescribeDelegationTokenOwner(principal_type="User", principal_name=name)])
+    answers = []
+    request = SimpleNamespace(body=body, connection=SimpleNamespace(principal=CAROL), reply=answers.append)
+    DescribeDelegationTokenHandler(parts).handle(request)
+    assert len(answers[0].tokens) == found
