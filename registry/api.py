@@ -14,7 +14,7 @@ from typing import Any, Final, Protocol, TypeVar
 
 from barnabas.protocol.dataclass import dataclass
 from barnabas.registry import queries
-from barnabas.registry.contracts import EMPTY, SETTINGS, is_metadata, is_rule_set
+from barnabas.registry.contracts import EMPTY, SETTINGS, has_rule, is_metadata, is_rule_set
 from barnabas.registry.decision import Decision
 from barnabas.registry.deletion import delete_subject, delete_version
 from barnabas.registry.errors import (
@@ -38,6 +38,8 @@ T = TypeVar("T")
 Json = Any
 _CONFIG: Final = ("compatibility", "compatibilityGroup", "normalize", "validateNewSchemas", *SETTINGS)
 """The settings that this registry supports. Others are refused, so that nobody relies on them."""
+_TAG_CHANGES: Final = ("schemaTagsToAdd", "schemaTagsToRemove", "propagateSchemaTags")
+"""Refused for the same reason: a missing tag may leave a field unencrypted."""
 
 
 class Log(Protocol):
@@ -129,7 +131,8 @@ class Api:
             case "POST", "compatibility", "subjects", subject, "versions", *rest if len(rest) < 2:
                 return await self._check(call, Subject.read(subject), _number(rest[0]) if rest else "all")
             case "GET", "contexts":
-                return _page(call, queries.contexts(self._log.state, call.rights))
+                contexts = queries.contexts(self._log.state, call.rights)
+                return _page(call, [each for each in contexts if each.startswith(call.text("contextPrefix"))])
             case "GET", "v1", "metadata", ("id" | "version") as what:
                 return self._about[what]()
         raise no_such_page()
@@ -139,10 +142,14 @@ class Api:
         return queries.text(self._log.state, self._library, found, call.text("format"))
 
     def _content(self, call: Call, found: SchemaVersion) -> dict[str, Json]:
-        return {**queries.content(found.schema), "schema": self._text(call, found)}
+        content = {**queries.content(found.schema), "schema": self._text(call, found)}
+        if call.text("referenceFormat").lower() == "qualified":
+            for reference in content.get("references", ()):
+                reference["subject"] = str(found.subject.beside(reference["subject"]))
+        return content
 
     def _shown(self, call: Call, found: SchemaVersion) -> dict[str, Json]:
-        return {**queries.shown(found), "schema": self._text(call, found)}
+        return {**queries.shown(found), **self._content(call, found)}
 
     async def _ask(self, question: Callable[[State], T]) -> T:
         """Answer from the state.
@@ -167,7 +174,9 @@ class Api:
             case "POST", name:
                 subject, normalize = Subject.read(name), call.flag("normalize")
                 schema = _schema(call, subject)
-                lookup = partial(queries.lookup, library=self._library, subject=subject, schema=schema)
+                lookup = partial(
+                    queries.lookup, library=self._library, subject=subject, schema=schema, rights=call.rights
+                )
                 return self._shown(call, await self._ask(partial(lookup, normalize=normalize, deleted=deleted)))
             case "DELETE", name:
                 subject, permanent = Subject.read(name), call.flag("permanent")
@@ -177,7 +186,7 @@ class Api:
                 ask = partial(queries.latest_with, subject=Subject.read(name), properties=wanted, deleted=deleted)
                 return self._shown(call, await self._ask(ask))
             case "GET", name, "versions":
-                ask_all = partial(queries.versions, subject=Subject.read(name))
+                ask_all = partial(queries.versions, subject=Subject.read(name), negative=call.flag("deletedAsNegative"))
                 return _page(call, await self._ask(partial(ask_all, deleted=deleted, deleted_only=deleted_only)))
             case "POST", name, "versions":
                 return await self._register(call, Subject.read(name))
@@ -187,6 +196,9 @@ class Api:
 
     async def _register(self, call: Call, subject: Subject) -> Json:
         schema, body = _schema(call, subject), call.body
+        for name in _TAG_CHANGES:
+            if body.get(name):
+                raise RegistryError(422, f"{name} has no effect in this registry. Write the tags into the schema")
         version, id = _whole(body.get("version") or 0), _whole(-1 if body.get("id") is None else body["id"])
         wanted = Registration(
             schema, version if version >= LATEST else 0, id, call.flag("normalize"), call.flag("force")
@@ -261,9 +273,10 @@ class Api:
         state, latest = self._log.state, call.flag("latestOnly")
         names = self._names(call, call.text("subjectPrefix"), deleted=deleted)
         found = [state.versions(Subject.read(name), deleted=deleted) for name in names]
-        return _page(
-            call, [self._shown(call, each) for versions in found for each in (versions[-1:] if latest else versions)]
-        )
+        chosen = [each for versions in found for each in (versions[-1:] if latest else versions)]
+        if rule_type := call.text("ruleType"):
+            chosen = [each for each in chosen if has_rule(each.schema, rule_type)]
+        return [self._shown(call, each) for each in _page(call, chosen)]
 
     async def _config(self, call: Call, subject: Subject | None) -> Json:
         match call.method:
@@ -289,6 +302,10 @@ class Api:
                 change = partial(set_mode, subject=subject, mode=mode, force=call.flag("force"))
                 return {"mode": await self._log.write(change)}
             case "DELETE":
+                if call.flag("recursive"):
+                    raise RegistryError(
+                        422, "recursive has no effect in this registry. Delete the mode of each subject"
+                    )
                 return {"mode": await self._log.write(partial(delete_mode, subject=subject))}
         raise no_such_page()
 

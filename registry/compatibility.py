@@ -45,9 +45,8 @@ class Parsed(Protocol):
     @property
     def traits(self) -> Traits: ...
 
-    @property
-    def serialized(self) -> str:
-        """Another form of the text, for types that have one."""
+    def in_format(self, name: str) -> str:
+        """The text for `?format=NAME`. The stored text, if the type has no such format."""
         ...
 
     def cannot_read(self: P, written: P, names: tuple[str, str]) -> list[str]:

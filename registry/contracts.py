@@ -63,6 +63,12 @@ def inherited(schema: Schema, latest: SchemaVersion | None, config: Mapping[str,
     return replace(schema, metadata=metadata, rule_set=rule_set)
 
 
+def has_rule(schema: Schema, type: str) -> bool:
+    """Whether the schema has a rule of this type, such as ENCRYPT."""
+    rules = _rules(schema.rule_set)
+    return isinstance(rules, dict) and any(rule.get("type") == type for kind in _RULES for rule in rules.get(kind, ()))
+
+
 def has_version(schema: Schema) -> bool:
     """Whether its metadata states the number of its version."""
     return schema.property(_VERSION) is not None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any, Final
 
 from barnabas.registry.errors import (
@@ -38,10 +39,10 @@ def content(schema: Schema) -> dict[str, Json]:
 
 
 def text(state: State, library: Library, found: SchemaVersion, form: str) -> str:
-    """The text of a schema. Those of type PROTOBUF also have the form `serialized`: compiled, in base64."""
-    if form != "serialized":
+    """The text of a schema. Protobuf also has the form `serialized`, and Avro the form `resolved`."""
+    if (found.schema.type, form) not in (("PROTOBUF", "serialized"), ("AVRO", "resolved")):
         return found.schema.text
-    return library.parse(state, found.subject, found.schema).serialized
+    return library.parse(state, found.subject, found.schema).in_format(form)
 
 
 def contexts(state: State, rights: Rights) -> list[str]:
@@ -64,12 +65,13 @@ def subjects(state: State, prefix: str, *, deleted: bool, deleted_only: bool) ->
     return sorted(found)
 
 
-def versions(state: State, subject: Subject, *, deleted: bool, deleted_only: bool) -> list[int]:
-    """The numbers of a subject's versions."""
-    found = state.versions(subject, deleted=deleted or deleted_only)
+def versions(state: State, subject: Subject, *, deleted: bool, deleted_only: bool, negative: bool = False) -> list[int]:
+    """The numbers of a subject's versions. `negative`: those of deleted versions get a minus sign."""
+    found = state.versions(subject, deleted=deleted or deleted_only or negative)
     if not found:
         raise subject_not_found(str(subject))
-    return [each.version for each in found if each.is_deleted or not deleted_only]
+    wanted = [each for each in found if each.is_deleted or negative or not deleted_only]
+    return [-each.version if negative and each.is_deleted else each.version for each in wanted]
 
 
 def version(
@@ -78,11 +80,7 @@ def version(
     """A version of a subject; None stands for the latest. A subject without a context is looked for in all contexts
     where the user may read it.
     """
-    places = [subject]
-    if subject.context == DEFAULT_CONTEXT:
-        others = (Subject(context, subject.name) for context in sorted(state.contexts - {DEFAULT_CONTEXT}))
-        places += [other for other in others if rights.allow(Operation.READ, other)]
-    for place in places:
+    for place in [subject, *_namesakes(state, subject, rights)]:
         found = state.versions(place, deleted=deleted)
         for each in found[-1:] if number is None else found:
             if number is None or each.version == number:
@@ -90,6 +88,12 @@ def version(
     if number is None or not state.versions(subject, deleted=deleted):
         raise subject_not_found(str(subject))
     raise version_not_found(number)
+
+
+def _namesakes(state: State, subject: Subject, rights: Rights) -> list[Subject]:
+    """The subjects of other contexts that a name without a context may mean."""
+    others = (Subject(context, subject.name) for context in sorted(state.contexts - {DEFAULT_CONTEXT}))
+    return [each for each in others if subject.context == DEFAULT_CONTEXT and rights.allow(Operation.READ, each)]
 
 
 def referenced_by(
@@ -101,15 +105,29 @@ def referenced_by(
 
 
 def lookup(
-    state: State, library: Library, subject: Subject, schema: Schema, *, normalize: bool, deleted: bool
+    state: State,
+    library: Library,
+    subject: Subject,
+    schema: Schema,
+    *,
+    normalize: bool,
+    deleted: bool,
+    rights: Rights = EVERYTHING,
 ) -> SchemaVersion:
-    """The version of the subject that has this schema."""
-    wanted = Wanted(state, library, subject, schema, normalize=normalize)
-    versions = state.versions(subject, deleted=deleted)
-    found = wanted.find(versions, wanted.as_given, wanted.as_next) or wanted.find_incomplete(versions)
-    if found is None:
-        raise schema_not_found() if versions else subject_not_found(str(subject))
-    return found
+    """The version of the subject that has this schema. Like `version`, it also looks in other contexts."""
+
+    def find(place: Subject) -> SchemaVersion | None:
+        wanted = Wanted(state, library, place, schema, normalize=normalize)
+        versions = state.versions(place, deleted=deleted)
+        return wanted.find(versions, wanted.as_given, wanted.as_next) or wanted.find_incomplete(versions)
+
+    if found := find(subject):
+        return found
+    for place in _namesakes(state, subject, rights):
+        with suppress(RegistryError):  # that context may lack the schema's references
+            if state.versions(place, deleted=deleted) and (found := find(place)):
+                return found
+    raise schema_not_found() if state.versions(subject, deleted=deleted) else subject_not_found(str(subject))
 
 
 def latest_with(state: State, subject: Subject, properties: Mapping[str, str], *, deleted: bool) -> SchemaVersion:

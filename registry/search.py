@@ -61,11 +61,11 @@ class Wanted:
         return None
 
     def find_incomplete(self, versions: Sequence[SchemaVersion]) -> SchemaVersion | None:
-        """The version in which an earlier release stored this schema, but lost a part of it."""
-        former = self.parsed.traits.former_identity
-        earlier = [] if former is None else [each for each in versions if not each.is_whole]
+        """The version in which an earlier release or another registry stored this schema, but lost a part of it."""
+        former = self.parsed.traits.former_identities
+        earlier = [each for each in versions if former and not each.is_whole]
         similar = (each for form in (self.as_given, self.as_next) for each in self._similar(earlier, form))
-        return next((version for version, known in similar if known.normal_identity == former), None)
+        return next((version for version, known in similar if known.normal_identity in former), None)
 
     def _similar(self, versions: Sequence[SchemaVersion], form: Schema) -> Iterator[tuple[SchemaVersion, Traits]]:
         """The versions that differ from the schema at most in their text, latest first."""

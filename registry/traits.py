@@ -17,8 +17,8 @@ class Traits:
     """Equal for all spellings of a schema that count as the same without `normalize`."""
     normal_identity: bytes
     """The same, with `normalize`."""
-    former_identity: bytes | None = None
-    """If earlier releases lost a part of this schema, the normal identity of the rest."""
+    former_identities: tuple[bytes, ...] = ()
+    """If earlier releases or Confluent's registry lost a part of this schema, the normal identity of the rest."""
     other_texts: tuple[str, ...] = ()
     """Texts under which earlier releases stored the whole schema."""
     flaw: str | None = None

@@ -46,6 +46,7 @@ _NATURAL: Final[Mapping[str, Any]] = {
     "map": Mapping,
     "record": Mapping,
 }
+_ALWAYS_FIT: Final = {"null": type(None), "boolean": bool, "double": float, "string": str, "bytes": bytes}
 _BRANCH_KEY: Final = "-type"
 """In fastavro, this key of a dict names its record."""
 
@@ -84,7 +85,7 @@ class _Checks:
         fields: list[tuple[str, Check, bool]] = []
 
         def check(value: Any) -> Any:
-            if not isinstance(value, dict | Mapping):
+            if value.__class__ is not dict and not isinstance(value, Mapping):
                 raise _misfit(value, type.name)
             found = {}
             for name, of_field, has_default in fields:
@@ -174,7 +175,7 @@ def _array(of_item: Check) -> Check:
 
 def _map(of_value: Check) -> Check:
     def check(value: Any) -> Any:
-        if not isinstance(value, dict | Mapping):
+        if value.__class__ is not dict and not isinstance(value, Mapping):
             raise _misfit(value, "map")
         return {name: of_value(each) for name, each in value.items()}
 
@@ -184,8 +185,11 @@ def _map(of_value: Check) -> Check:
 def _leaf(type: AvroType) -> Check:
     logical, convert = _class_of(type), _plain(type)
     name = logical_type(type).get("logicalType") or type.name or type.kind
+    fitting = logical or _ALWAYS_FIT.get(type.kind)
 
     def check(value: Any) -> Any:
+        if value.__class__ is fitting:
+            return value
         try:
             if logical is not None and isinstance(value, logical):
                 return value

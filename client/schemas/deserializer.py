@@ -1,12 +1,12 @@
 """A deserializer for keys and values whose schemas are in a registry, in any of its formats.
 
-The first record with a schema gets the schema from the registry. Later ones need no network.
+In each topic, the first record with a schema gets the schema from the registry. Later ones need no network.
 """
 
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Generic
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias
 
 from barnabas.client.deserializer import RecordDeserializer
 from barnabas.client.errors import SchemaRegistryError
@@ -29,6 +29,8 @@ else:
     T = TypeVar("T")
 
 _NOT_FOUND: Final = 404
+_Key: TypeAlias = tuple[int | str, str, bool]
+"""A schema's id, the topic, and whether it is for keys. Each context of a registry has its own ids."""
 
 
 class SchemaDeserializer(RecordDeserializer[T], Generic[T]):
@@ -55,34 +57,36 @@ class SchemaDeserializer(RecordDeserializer[T], Generic[T]):
         self._type: Final = type
         self._schema: Final = Schema(schema) if isinstance(schema, str) else schema
         self._to_json: Final = json_values
-        self._formats: Final[dict[int | str, Format | Exception]] = {}
-        self._unknown: Final[dict[int | str, SchemaRegistryError]] = {}
+        self._formats: Final[dict[_Key, Format | Exception]] = {}
+        self._unknown: Final[dict[_Key, SchemaRegistryError]] = {}
         self._lookups: Final = Lookups()
 
     def decode(self, data: bytes | None, record: ConsumerRecord, *, is_key: bool) -> T:
         if data is None:
             return None  # type: ignore[return-value]  # a record without a value, whatever the type
         id, content = split(data, record.headers, is_key=is_key)
-        format = self._formats.get(id)
+        key = (id, record.topic, is_key)
+        format = self._formats.get(key)
         if format is None:
-            if (error := self._unknown.pop(id, None)) is not None:  # fail only this record: it may be registered soon
+            if (error := self._unknown.pop(key, None)) is not None:  # fail only this record: it may be registered soon
                 raise error
-            raise LookUpFirst(partial(self._lookups.once, id, partial(self._look_up, id)))
+            raise LookUpFirst(partial(self._lookups.once, key, partial(self._look_up, key)))
         if isinstance(format, Exception):
             raise format
         return format.decode_json(content) if self._to_json else format.decode(content)  # type: ignore[no-any-return]
 
-    async def _look_up(self, id: int | str) -> None:
+    async def _look_up(self, key: _Key) -> None:
         """ClientError if the registry cannot be asked now."""
+        id, topic, is_key = key
         try:
-            written = await written_with(self._registry, id)
+            written = await written_with(self._registry, id, f"{topic}-{'key' if is_key else 'value'}")
         except SchemaRegistryError as error:
             if error.status != _NOT_FOUND:
                 raise
-            self._unknown[id] = error
+            self._unknown[key] = error
             return
         reader = None if self._schema is None else await with_references(self._registry, self._schema)
         try:
-            self._formats[id] = format_of(written, self._type, reader)
+            self._formats[key] = format_of(written, self._type, reader)
         except ValueError as error:
-            self._formats[id] = error
+            self._formats[key] = error

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from importlib import import_module
 from typing import Any, Final, Protocol, cast
 
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.schemas.rest import SchemaRegistry
-from barnabas.client.schemas.schema import Schema, WithReferences
+from barnabas.client.schemas.schema import Reference, Schema, WithReferences
 
 _CLASSES: Final[Mapping[str, tuple[str, str]]] = {
     "AVRO": ("avro", "AvroFormat"),
@@ -65,18 +66,21 @@ def _imported(type: str, name: str) -> Any:
         raise ConfigurationError(f"{error}: pip install 'barnabas[registry]'") from None
 
 
-async def written_with(registry: SchemaRegistry, id: int | str) -> WithReferences:
-    """Get the schema with this id or guid, and the schemas that it references."""
-    schema = await registry.schema(id)
+async def written_with(registry: SchemaRegistry, id: int | str, subject: str = "") -> WithReferences:
+    """Get the schema with this id or guid, and the schemas that it references.
+
+    `subject` tells the registry which schema is meant, if several contexts have this id.
+    """
+    schema, owner = await registry.schema_with_subject(id, subject=subject)
     if schema.type == "PROTOBUF":
-        schema = await registry.schema(id, compiled=True)
-    return await with_references(registry, schema)
+        schema = await registry.schema(id, subject=subject, compiled=True)
+    return await with_references(registry, schema, owner)
 
 
-async def with_references(registry: SchemaRegistry, schema: Schema) -> WithReferences:
-    """Get the schemas that this one references."""
+async def with_references(registry: SchemaRegistry, schema: Schema, subject: str = "") -> WithReferences:
+    """Get the schemas that this one references. They are in the context of `subject`, unless they name another."""
     found: dict[str, Schema] = {}
-    waiting = [(reference, False) for reference in reversed(schema.references)]
+    waiting = [(reference, False) for reference in _references(schema, subject)]
     needed: dict[str, Schema] = {}
     # Use a stack, because references may nest deeper than Python's recursion limit.
     while waiting:
@@ -90,5 +94,14 @@ async def with_references(registry: SchemaRegistry, schema: Schema) -> WithRefer
             )
             needed[reference.name] = version.schema
             waiting.append((reference, True))
-            waiting += [(each, False) for each in reversed(version.schema.references)]
+            waiting += [(each, False) for each in _references(version.schema, version.subject)]
     return WithReferences(schema, found)
+
+
+def _references(schema: Schema, subject: str) -> list[Reference]:
+    """Last first, and each with its context: `:.staging:item` for `item` in a schema of `:.staging:orders`."""
+    scope = subject[: subject.find(":", 1) + 1] if subject.startswith(":.") else ""
+    return [
+        each if each.subject.startswith(":.") else replace(each, subject=scope + each.subject)
+        for each in reversed(schema.references)
+    ]

@@ -71,8 +71,17 @@ class SchemaRegistry:
 
     async def schema(self, id: int | str, *, subject: str = "", compiled: bool = False) -> Schema:
         """The schema with this id, or with this guid. `subject`: where to look first, if contexts share the id."""
+        return (await self.schema_with_subject(id, subject=subject, compiled=compiled))[0]
+
+    async def schema_with_subject(
+        self, id: int | str, *, subject: str = "", compiled: bool = False
+    ) -> tuple[Schema, str]:
+        """Like `schema`, with the subject in which the registry found it. That is empty if the registry names none."""
         query = {"subject": subject, "format": "serialized" if compiled else ""}
-        return await self._ask(Schema.read, "GET", "schemas", "ids" if isinstance(id, int) else "guids", id, **query)
+        path = ("schemas", "ids" if isinstance(id, int) else "guids", id)
+        return await self._ask(
+            lambda found: (Schema.read(found), str(found.get("subject") or "")), "GET", *path, **query
+        )
 
     async def uses(self, id: int) -> list[tuple[str, int]]:
         """The subjects and versions that have the schema with this id."""
@@ -169,6 +178,7 @@ class BlockingRegistry(Blocking[SchemaRegistry]):
     versions = blocking(SchemaRegistry.versions)
     version = blocking(SchemaRegistry.version)
     schema = blocking(SchemaRegistry.schema)
+    schema_with_subject = blocking(SchemaRegistry.schema_with_subject)
     uses = blocking(SchemaRegistry.uses)
     referenced_by = blocking(SchemaRegistry.referenced_by)
     register = blocking(SchemaRegistry.register)

@@ -114,7 +114,7 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
             id, registered = version.id, version.schema
         _check_rules(subject, registered)
         if format is None:
-            format = self._format(await written_with(self._registry, id))
+            format = self._format(await written_with(self._registry, id, subject))
         encode = format.encode_json if self._from_json else format.encode
         self._encoders[topic, is_key] = partial(_encode, prefix(id), encode, subject)
 

@@ -12,7 +12,7 @@ from jsonschema import FormatChecker
 from jsonschema.exceptions import ValidationError
 from jsonschema.validators import Draft7Validator, validator_for
 from jsonschema_specifications import REGISTRY as META_SCHEMAS
-from referencing import Registry, Resource
+from referencing import Registry, Resource, Specification
 from referencing.exceptions import NoSuchResource
 from referencing.jsonschema import DRAFT7
 
@@ -53,11 +53,11 @@ def documents(raw: Any, references: Mapping[str, Any]) -> tuple[str, Registry[An
 
     A `$ref` finds a reference whose name it repeats, whatever the `$id` of the document that contains the `$ref`.
     """
-    root = Resource.from_contents(raw, DRAFT7)
+    root = _resource(raw)
     own = urldefrag(root.id() or "").url
     base = own if urljoin(own, "a") != "a" else ""
     uri = f"{base.partition('?')[0]}?{ROOT}" if base else ROOT  # a reference may have the same $id
-    named = {name: Resource.from_contents(each, DRAFT7) for name, each in references.items()}
+    named = {name: _resource(each) for name, each in references.items()}
 
     def by_ending(wanted: str) -> Resource[Any]:
         endings = {name: "/" + _DOTS.sub("", name) for name in named}
@@ -72,8 +72,25 @@ def documents(raw: Any, references: Mapping[str, Any]) -> tuple[str, Registry[An
     return uri, registry.with_resources([*resources, *named.items(), (ROOT, root), (uri, root)])
 
 
+def _resource(raw: Any) -> Resource[Any]:
+    """Generators write `"$id": "#/properties/a"` in any draft. That does not begin another document."""
+    draft = DRAFT7.detect(raw)
+
+    def id_of(contents: Any) -> str | None:
+        found = draft.id_of(contents)
+        return found if isinstance(found, str) and not found.startswith("#") else None
+
+    return Specification(  # type: ignore[call-arg]  # attrs renames the argument
+        name=draft.name,
+        id_of=id_of,
+        subresources_of=draft.subresources_of,
+        maybe_in_subresource=draft.maybe_in_subresource,
+        anchors_in=lambda _, contents: draft.anchors_in(contents),
+    ).create_resource(raw)
+
+
 def _is_harmless(error: ValidationError) -> bool:
-    """Java's validators accept an empty or repetitive list of required names, and notes of any type."""
+    """Java's validators accept empty or repetitive lists, negative lengths, an `$id` with a fragment, and any notes."""
     if error.context:
         branches: dict[Any, bool] = {}
         for each in error.context:
@@ -82,6 +99,10 @@ def _is_harmless(error: ValidationError) -> bool:
         return any(branches.values())
     place = list(error.absolute_path)[-2:]
     if error.validator in ("uniqueItems", "minItems"):
-        return place[-1:] in (["required"], ["enum"])
+        return True
+    if error.validator == "minimum":
+        return place[-1:] in (["minLength"], ["minItems"], ["minProperties"])
+    if error.validator == "pattern":
+        return place[-1:] == ["$id"]
     rule = list(error.relative_schema_path)[-2:-1]
     return error.validator == "type" and rule == place[-1:] and any(name in rule for name in _NOTES)

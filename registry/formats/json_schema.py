@@ -22,8 +22,7 @@ class JsonSchema:
         self.traits: Final = traits
         self._type: Final = type
 
-    @property
-    def serialized(self) -> str:
+    def in_format(self, name: str) -> str:
         return self.schema.text
 
     def cannot_read(self, written: JsonSchema, names: tuple[str, str]) -> list[str]:
@@ -41,7 +40,7 @@ def parse(schema: Schema, references: Mapping[str, str], normalize: bool) -> Jso
         raise ValueError(f"a keyword has a value of the wrong type: {error}") from None
     normal = json_text(raw, sorts=True)
     text = normal if normalize else json_text(raw, sorts=False)
-    traits = Traits(digest(text), digest(normal), None if rounded == normal else digest(rounded))
+    traits = Traits(digest(text), digest(normal), () if rounded == normal else (digest(rounded),))
     return JsonSchema(stored_form(schema, text, normalize), traits, type)
 
 

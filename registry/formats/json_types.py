@@ -124,7 +124,10 @@ class JsonTypes:
         return self._document_of(resolver).of(raw)
 
     def _document_of(self, resolver: Resolver) -> JsonTypes:
-        document = resolver.lookup("").contents
+        try:
+            document = resolver.lookup("").contents
+        except Unresolvable as error:
+            raise ValueError(f"a $ref leads into a part whose $id cannot be resolved: {error}") from None
         return self._others.setdefault(id(document), JsonTypes(resolver, self._others))
 
 

@@ -64,7 +64,7 @@ class Library:
         self._check_length(found.schema)
         self._keep(key, found, characters)
         traits = found.traits
-        if not (traits.flaw or traits.strict_flaw or traits.former_identity):  # these are facts about one spelling
+        if not (traits.flaw or traits.strict_flaw or traits.former_identities):  # these are facts about one spelling
             stored = characters - len(schema.text) + len(found.schema.text)
             self._keep((found.schema, key[1], False), found, stored)  # it will be wanted in its stored form, too
         return found

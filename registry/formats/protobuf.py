@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import binascii
+import json
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
@@ -30,9 +31,10 @@ class ProtobufSchema:
         self.traits: Final = traits
         self._files: Final = files
 
-    @property
-    def serialized(self) -> str:
-        """The compiled file, as some clients want it."""
+    def in_format(self, name: str) -> str:
+        """`serialized` is the compiled file, in base64."""
+        if name != "serialized":
+            return self.schema.text
         return base64.b64encode(self._files.file.SerializeToString(deterministic=True)).decode()
 
     def cannot_read(self, written: ProtobufSchema, names: tuple[str, str]) -> list[str]:
@@ -45,7 +47,7 @@ def parse(schema: Schema, references: Mapping[str, str], normalize: bool) -> Pro
     for name, each in references.items():
         texts[name] = _source(each, texts)[0]
     given, lost = _source(schema.text, texts)
-    files = compile_file(given, texts)
+    files, undefined = compile_file(given, texts)
     options = Options(files)
     normal = file_text(files[-1], options, _NORMAL)
     compared = normal if normalize else file_text(files[-1], options, _COMPARED)
@@ -54,12 +56,16 @@ def parse(schema: Schema, references: Mapping[str, str], normalize: bool) -> Pro
     others = () if normalize else (file_text(files[-1], options, layout._replace(moves_oneofs=False)), given)
     if options.unknown:  # protoc understood more than the library does, so only the given text has everything
         text = normal = compared = given
+    elif undefined:
+        text, others = given, ()
+        compared, normal = (each + json.dumps(undefined) for each in (compared, normal))
     elif text != given:
-        files = compile_file(text, texts)
+        files = compile_file(text, texts).files
     flaw = f"neither the file nor its references define the option {min(lost)}" if lost else None
     identities = [digest(each + "".join(sorted(lost))) for each in (compared, normal)]
-    former = None if _compiled(schema.text) is None else digest(_former_text(files[-1]))
-    traits = Traits(identities[0], identities[1], None if former == identities[1] else former, others, flaw)
+    rests = () if _compiled(schema.text) is None else (_former_text(files[-1]), _confluents_text(files))
+    former = tuple(each for each in map(digest, rests) if each != identities[1])
+    traits = Traits(identities[0], identities[1], former, others, flaw)
     return ProtobufSchema(
         stored_form(schema, schema.text if lost else text, normalize), traits, Files(files[-1], files[:-1])
     )
@@ -81,7 +87,7 @@ def _source(given: str, references: Mapping[str, str]) -> tuple[str, set[str]]:
     options = Options()
     text = file_text(file, options, _AS_COMPILED)
     if options.unknown:
-        options = Options(compile_file(text, references))
+        options = Options(compile_file(text, references).files)
         text = file_text(file, options, _AS_COMPILED)
     return text, options.unknown
 
@@ -102,6 +108,11 @@ def _former_text(file: FileDescriptorProto) -> str:
         elif kind == "FieldDescriptorProto" and part.type == part.TYPE_GROUP:
             part.type = part.TYPE_MESSAGE
     return file_text(kept, Options(), _NORMAL)
+
+
+def _confluents_text(files: list[FileDescriptorProto]) -> str:
+    """What Confluent's registry keeps of a compiled file: of its custom options, only Confluent's own."""
+    return file_text(files[-1], Options(files, only="confluent."), _NORMAL)
 
 
 def _parts(message: Any) -> Iterator[Any]:

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path, PurePosixPath
 from tempfile import TemporaryDirectory, TemporaryFile
-from typing import IO, Final
+from typing import IO, Final, NamedTuple
 
 import grpc_tools
 from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
@@ -20,20 +20,32 @@ from barnabas.protocol.schema_languages.protobuf_built_in import built_in
 from barnabas.registry.formats.protobuf_dialect import corrected, imports, mark_entries, mended
 from barnabas.registry.formats.protobuf_options import Options
 from barnabas.registry.formats.protobuf_text import Layout, file_text
+from barnabas.registry.formats.protobuf_undefined import Undefined, missing_files, without_undefined
 from barnabas.registry.long_work import LONG
 
 ROOT: Final = "barnabas.registry.root.proto"
 _MOST_ERRORS: Final = 20
-_MOST_ATTEMPTS: Final = 8
+_MOST_ATTEMPTS: Final = 24
 _OWN_LOG: Final = re.compile(r"WARNING: All log messages before|[IWEF]\d{4} |.*: warning: ")
 """Matches the log lines of protoc's own libraries, and its warnings."""
 _WELL_KNOWN: Final = Path(grpc_tools.__file__).parent / "_proto"
 
 
-def compile_file(text: str, references: Mapping[str, str]) -> list[FileDescriptorProto]:
-    """The compiled file, after all that it imports. Raises ValueError with the line and the reason."""
+class Compiled(NamedTuple):
+    """What protoc made of a file."""
+
+    files: list[FileDescriptorProto]
+    """The file, after all that it imports."""
+    undefined: list[Undefined]
+    """The options and imports of the file that had to be left out."""
+
+
+def compile_file(text: str, references: Mapping[str, str]) -> Compiled:
+    """Compile a file. Raises ValueError with the line and the reason."""
     run = _protoc_apart if len(text) + sum(map(len, references.values())) >= LONG else _protoc_here
     texts = {name: corrected(each) for name, each in {**references, ROOT: text}.items()}
+    undefined: list[Undefined] = []
+    missing: list[str] = []
     for _ in range(_MOST_ATTEMPTS):
         with TemporaryDirectory(prefix="barnabas-") as directory, TemporaryFile() as errors:
             _write(directory, _built_in_texts(texts) | texts)
@@ -43,13 +55,19 @@ def compile_file(text: str, references: Mapping[str, str]) -> list[FileDescripto
                 files = list(FileDescriptorSet.FromString(found.read_bytes()).file)
                 for file in files:
                     mark_entries(file.message_type)
-                return files
+                return Compiled(files, sorted(undefined, key=lambda each: (each.place, each.name)))
             errors.seek(0)
             told = errors.read().decode("utf-8", "replace").replace(f"{directory}/", "")
         before, texts = texts, mended(texts, told)
         if texts == before:
+            rests = without_undefined(texts, told)
+            texts = {name: rest for name, (rest, _) in rests.items()}
+            undefined += rests[ROOT][1]
+            missing += missing_files(told)
+        if texts == before:
             break
-    lines = [line for line in told.replace(f"{ROOT}:", "line ").splitlines() if not _OWN_LOG.match(line)]
+    lines = [f"{name}: File not found" for name in dict.fromkeys(missing)]
+    lines += [line for line in told.replace(f"{ROOT}:", "line ").splitlines() if not _OWN_LOG.match(line)]
     raise ValueError("; ".join([*lines[:_MOST_ERRORS], *(["..."] if len(lines) > _MOST_ERRORS else [])]))
 
 

@@ -84,12 +84,12 @@ def mended(texts: Mapping[str, str], errors: str) -> dict[str, str]:
         told = "".join(line for line in errors.splitlines() if line.startswith(f"{file}:"))
         if "Expected option value" in told:
             found[file] = _without_lists(found[file])
-        elif "Features are only valid under editions" in told and "syntax" not in _tokens(found[file]):
+        elif "Features are only valid under editions" in told and "syntax" not in tokens_of(found[file]):
             found[file] = _as_edition(found[file])
     return found
 
 
-def _tokens(text: str) -> list[str]:
+def tokens_of(text: str) -> list[str]:
     """Comments count as spaces."""
     found: list[str] = re.findall(rf"{_SKIPPED}|\s+|[\w.]+|.", text, flags=re.DOTALL)
     return [" " + "\n" * each.count("\n") if each.startswith(("//", "/*")) else each for each in found]
@@ -98,7 +98,7 @@ def _tokens(text: str) -> list[str]:
 def _without_lists(text: str) -> str:
     """`a = [1, 2]` becomes `a = 1, a = 2`."""
     found: list[str] = []
-    start, last, tokens = 0, "", iter(_tokens(text))
+    start, last, tokens = 0, "", iter(tokens_of(text))
     for token in tokens:
         if token == "[" and last == "=" and len(name := "".join(found[start:])) < _TOO_LONG:
             between = "; option " if found[start - 1] == "option" else ", "
@@ -127,7 +127,7 @@ def _items(tokens: Iterator[str]) -> list[str]:
 def _as_edition(text: str) -> str:
     """Editions have no label `optional`, and no quotes around reserved names."""
     found, first = ['edition = "2023"; '], ""
-    for token in _tokens(text):
+    for token in tokens_of(text):
         is_label = not first and token == "optional"
         first = "" if token in (";", "{", "}") else first or token.strip()
         found.append("" if is_label else token.strip('"') if first == "reserved" else token)

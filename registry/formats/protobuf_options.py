@@ -27,8 +27,9 @@ _FIRST_CUSTOM: Final = 1000
 class Options:
     """Writes only standard options, unless it gets the files that define the others."""
 
-    def __init__(self, files: Sequence[FileDescriptorProto] | None = None) -> None:
-        """`files`: a file, after all that it imports."""
+    def __init__(self, files: Sequence[FileDescriptorProto] | None = None, *, only: str = "") -> None:
+        """`files`: a file, after all that it imports. `only`: write only the custom options with this prefix."""
+        self._only: Final = only
         self._files: Final = files
         self.unknown: Final[set[str]] = set()
         """The custom options that it left out, because no file defines them."""
@@ -74,7 +75,7 @@ class Options:
         for field, value in sorted(message.ListFields(), key=lambda pair: pair[0].number):
             if field.is_extension and (self._files is None or field.file.pool is not self._pool):
                 self.unknown.add(field.full_name)  # this process happens to have imported its definition
-            else:
+            elif not field.is_extension or field.full_name.startswith(self._only):
                 yield field, value
 
     def _name(self, field: Any) -> str:

@@ -205,7 +205,9 @@ class _Writer:
 
     def _enum(self, enum: EnumDescriptorProto) -> Iterator[str]:
         values = self._sorted(enum.value, lambda each: each.number)
-        if values and values[0].name != enum.value[0].name:  # the first value is the default
+        if not self._layout.keeps_positions:
+            values = self._sorted(values, lambda each: (each.number, each.name))
+        elif values and values[0].name != enum.value[0].name:  # the first value is the default
             values = [enum.value[0], *(each for each in values if each.name != enum.value[0].name)]
         yield f"{_visibility(enum)}enum {enum.name} {{"
         yield from _indented([*self._statements(enum), *self._reserved(enum, _LAST_VALUE, beyond=0)])

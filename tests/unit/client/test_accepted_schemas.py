@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import random
+from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
 import avro_schemas
 from barnabas.client.errors import ConfigurationError
-from barnabas.client.schemas import AvroSerializer, SchemaRegistry
+from barnabas.client.schemas import AvroSerializer, SchemaDeserializer, SchemaRegistry
 from barnabas.client.schemas.formats import format_of, written_with
 from barnabas.client.schemas.schema import Reference, Schema, WithReferences
 from barnabas.client.serializer import LookUpFirst
@@ -85,6 +87,22 @@ def test_avro_values_that_need_care():
             {"É": None},
             {"é": None},
         ),
+        ({"allOf": [], "type": ["string", "string"], "minLength": -1}, {}, "a", 1),
+        ({"anyOf": [{"oneOf": []}, {"type": []}, {"type": "array", "items": []}]}, {}, [1], 1),
+        *(
+            (
+                {
+                    "$schema": "https://json-schema.org/draft/2020-12/schema",
+                    **id,
+                    "items": {"$id": "#/items", "items": {"$ref": "#/$defs/s"}},
+                    "$defs": {"s": {"$id": "#/$defs/s", "type": "string"}},
+                },
+                {},
+                [["a"]],
+                [[1]],
+            )
+            for id in ({}, {"$id": "https://a.invalid/a.json"})
+        ),
         ({"$ref": "http://json-schema.org/draft-07/schema#"}, {}, {"type": "null"}, {"type": 1}),
         (
             {"$schema": "https://json-schema.org/draft/2020-12/schema", "prefixItems": [{"multipleOf": 0.01}]},
@@ -132,6 +150,7 @@ async def test_json_schemas(registry, schema, references, good, bad):
             {},
             {"a": {"k": True}},
         ),
+        (PROTO3 + 'import "rules.proto"; message M { int32 a = 1 [(rules).least = 1]; }', {}, {"a": 1}),
         ('edition = "2023"; message M { int32 a = 1; map<string, M> b = 2; }', {}, {"a": 0, "b": {"k": {}}}),
         ("message M { optional group G = 1 { required int32 a = 2; } }", {}, {"g": {"a": 1}}),
     ],
@@ -151,3 +170,23 @@ async def test_an_inherited_rule_is_not_ignored(registry, text, registers):
         AvroSerializer(registry, schema=text, auto_register_schemas=registers).encode(1, "t", is_key=False)
     with pytest.raises(ConfigurationError, match="t-value has the rule 'hide'"):
         await first.value.look_up()
+
+
+async def test_contexts_that_share_an_id_and_a_name(registry):
+    def record(name, type, *references):
+        text = json.dumps({"type": "record", "name": name, "fields": [{"name": name.lower(), "type": type}]})
+        return Schema(text, references=references)
+
+    async def done(call):
+        with pytest.raises(LookUpFirst) as first:
+            call()
+        await first.value.look_up()
+        return call()
+
+    for scope, topic, type in (("", "old", "int"), (":.moved:", "new", "string")):
+        await registry.register(f"{scope}part", record("P", type))
+        assert await registry.register(f"{scope}{topic}-value", record("R", "P", Reference("P", "part", 1))) == 2
+    writer, reader = AvroSerializer(registry, use_latest_version=True), SchemaDeserializer(registry)
+    for topic, value in (("old", {"r": {"p": 1}}), ("new", {"r": {"p": "one"}})):
+        data = await done(partial(writer.encode, value, topic, is_key=False))
+        assert await done(partial(reader.decode, data, SimpleNamespace(topic=topic, headers=[]), is_key=False)) == value
