@@ -14,7 +14,7 @@ from typing import Final, Generic
 
 import trio
 
-from barnabas.client.deserializer import Deserializer, Interruptible
+from barnabas.client.deserializer import Deserializer, Interruptible, UndecodableRecord
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
 from barnabas.client.fetching import Fetching
 from barnabas.client.groups.handed_out import HandedOut
@@ -62,6 +62,8 @@ class BatchInHand(Generic[K, V]):
         self._arrived = trio.Event()
         self._failure: ClientError | None = None
         self._failure_to_come: ClientError | None = None
+        self._undecodable: tuple[Position, Cursor, int] | None = None
+        """The record that `_failure_to_come` is about. It counts as unread until the user gets the error."""
         self._visits = 0
         self._waiting = False
 
@@ -135,6 +137,9 @@ class BatchInHand(Generic[K, V]):
             if not records:
                 raise
             self._failure_to_come = error
+            if isinstance(error, UndecodableRecord):
+                cursor.offset = error.record.offset
+                self._undecodable = (position, cursor, cursor.offset)
         if len(records) == most or self._failure_to_come is not None or _waits(self.batch):
             self._put_aside = (position, cursor, self.batch, max(self._left - len(records) + before, 0))
         self.batch = iter(())
@@ -145,8 +150,17 @@ class BatchInHand(Generic[K, V]):
             self._put_aside, self.batch = (self._position, self._cursor, self.batch, self._left), iter(())
         self._position, self._handed = None, {}
         self._at_rest.set()
-        if self._failure_to_come is not None:
-            error, self._failure_to_come = self._failure_to_come, None
+        error, self._failure_to_come = self._failure_to_come, None
+        undecodable, self._undecodable = self._undecodable, None
+        if undecodable is not None:
+            position, cursor, offset = undecodable
+            if not self._is_still_read(position):
+                return
+            # The user now has this record in hand, in the form of its error.
+            cursor.offset = offset + 1
+            self._position, self._handed = position, {position: (cursor, offset)}
+            self.handed_out.add(position.place)
+        if error is not None:
             raise error
 
     async def _find_batch(self, until: float) -> bool:

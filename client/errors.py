@@ -19,6 +19,14 @@ class ClientError(Exception):
         twin.__dict__.update(self.__dict__)
         return twin
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """Process pools pickle errors. The default calls `__init__` with the message, which most subclasses refuse."""
+        return _restored, (type(self), self.args), self.__dict__
+
+
+def _restored(kind: type[ClientError], arguments: tuple[object, ...]) -> ClientError:
+    return kind.__new__(kind, *arguments)
+
 
 class BrokerError(ClientError):
     """A broker refused the request. `code` is Kafka's error code, `what` the topic, partition or group."""

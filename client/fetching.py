@@ -34,7 +34,7 @@ from barnabas.client.positions import UNKNOWN, Cursor, EpochEnd
 from barnabas.client.positions import ConsumerRecord as ConsumerRecord
 from barnabas.client.positions import Place as Place
 from barnabas.client.positions import Position as Position
-from barnabas.client.record_reader import read_records
+from barnabas.client.record_reader import read_records, with_append_time
 from barnabas.client.retries import retry_pause
 from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
@@ -95,6 +95,8 @@ class Fetching:
         self._config: Final = config
         self._jitter: Final = jitter
         self._positions: dict[Place, Position] = {}
+        self.withheld: Final[set[Place]] = set()
+        """Partitions that are not fetched yet, whatever the user seeks or resumes."""
         self._busy_nodes: Final[set[int]] = set()
         self._chunks: deque[_Chunk] = deque()
         self._buffered = 0
@@ -224,7 +226,8 @@ class Fetching:
             if self._config.check_crcs and not batch.verify_crc():
                 raise CorruptRecords("its checksum is wrong")
             if not skipped and not batch.is_control:
-                yield from read_records(batch, cursor)
+                records = read_records(batch, cursor)
+                yield from map(with_append_time, records) if batch.log_append_time else records
         except CorruptRecords as error:
             place = f"{position.topic}-{position.partition}"
             position.error = UnreadableRecords(f"{place}, batch at offset {batch.base_offset}: {error}")
@@ -298,6 +301,8 @@ class Fetching:
         return self._buffered - paused >= self._config.max_buffered
 
     def _idle(self, position: Position) -> bool:
+        if self.withheld and position.place in self.withheld:
+            return False
         more = position.end is None or position.fetch_offset < position.end
         return more and not position.busy and not position.paused and position.error is None
 

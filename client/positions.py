@@ -7,7 +7,8 @@ Then the user's current records only move the old one.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Generic, NamedTuple
+from dataclasses import field
+from typing import TYPE_CHECKING, Final, Generic, Literal, NamedTuple
 
 from barnabas.client.errors import ClientError
 from barnabas.protocol.dataclass import dataclass
@@ -39,6 +40,8 @@ class ConsumerRecord(Generic[K, V]):
     key: K
     value: V
     headers: list[tuple[str, bytes | None]]
+    timestamp_type: Literal["CreateTime", "LogAppendTime"] = field(default="CreateTime", compare=False, repr=False)
+    """Whether the producer or the broker has set `timestamp`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,6 +6,7 @@ import logging
 import time
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
+from math import inf
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NoReturn, Self, Unpack
 
@@ -49,6 +50,7 @@ else:
 
 _log: Final = logging.getLogger("barnabas.client")
 _NOT_OPEN: Final = "the producer is not open: use it inside its `async with` block"
+_SECONDS_AFTER_ERROR: Final = 5.0
 Acks = Literal["all", -1, 0, 1]
 CompressionName = Literal["none", "gzip", "snappy", "lz4", "zstd"]
 
@@ -58,7 +60,8 @@ class Producer(TrioClient, Generic[K, V]):
     """Sends records in batches, in order within each partition. By default retries never store a record twice.
 
     Open it with `async with`. The end of the block waits for records that are not yet acknowledged, at most for the
-    delivery timeout. Receipts, and the logger `barnabas.client`, report the records that failed.
+    delivery timeout. After an exception it waits five seconds, and after Ctrl-C or a cancellation not at all. Receipts,
+    and the logger `barnabas.client`, report the records that failed.
     """
 
     @settings_of("Producer")
@@ -362,13 +365,21 @@ class Producer(TrioClient, Generic[K, V]):
             raise ConfigurationError("this producer has no transactions: give it a transactional_id")
         return self._transactions
 
+    def _patience_after(self, error: BaseException | None) -> float:
+        """Seconds to wait for the remaining records, if the block ends with this error."""
+        if error is None or isinstance(error, SystemExit):
+            return inf
+        return _SECONDS_AFTER_ERROR if isinstance(error, Exception) and self._transactions is None else 0.0
+
     async def _close(
         self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None
     ) -> None:
         before = self._batcher.lost_records
+        self._sender.is_logging_losses = False
         try:
-            if error is None:
-                await self.flush()
+            if patience := self._patience_after(error):
+                with trio.move_on_after(patience):
+                    await self.flush()
         finally:
             self._open = False
             self._sender.fail_all("the producer was closed before the record was acknowledged")

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import logging
 from typing import Final
+from weakref import WeakKeyDictionary, finalize
 
 import trio
 
-from barnabas.client.batch import Batch, Written
+from barnabas.client.batch import Batch, InPieces, Written
 from barnabas.client.errors import ClientError
 from barnabas.protocol.dataclass import dataclass
+
+_log: Final = logging.getLogger("barnabas.client")
+_warnings: Final[WeakKeyDictionary[trio.Event, finalize[..., trio.Event]]] = WeakKeyDictionary()
+"""The pending warning for each failed batch, by the event that its receipts share."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,5 +61,36 @@ class Receipt:
                 timestamp = self._timestamp if append_time < 0 else append_time
                 return RecordMetadata(batch.topic, batch.partition, offset, timestamp)
             case ClientError() as error:
+                if (warning := _warnings.pop(self._ended, None)) is not None:
+                    warning.detach()
                 raise error.again()
         raise AssertionError(f"{batch} ended without an outcome")
+
+
+class UnnoticedLosses:
+    """Warns about records that failed, if the program drops their receipts without getting the error.
+
+    A partition causes one warning, and no other until it has accepted a batch again.
+    """
+
+    def __init__(self) -> None:
+        self._warned: Final[set[tuple[str, int]]] = set()
+
+    def note(self, batch: Batch, ended: trio.Event) -> None:
+        """This batch has ended. `ended` lives as long as one of its receipts."""
+        place = (batch.topic, batch.partition)
+        if (error := _first_error(batch)) is None:
+            self._warned.discard(place)
+        else:
+            _warnings[ended] = finalize(ended, self._warn, place, str(error))
+
+    def _warn(self, place: tuple[str, int], why: str) -> None:
+        if place not in self._warned:
+            self._warned.add(place)
+            _log.warning("records were not written, and the program did not check their receipts: %s", why)
+
+
+def _first_error(batch: Batch) -> ClientError | None:
+    if isinstance(batch.outcome, InPieces):
+        return next(filter(None, map(_first_error, batch.outcome.pieces)), None)
+    return batch.outcome if isinstance(batch.outcome, ClientError) else None

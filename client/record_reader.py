@@ -124,6 +124,12 @@ def read_records(batch: RecordBatch, position: Cursor) -> Iterator[ConsumerRecor
         raise CorruptRecords(f"{size - at} bytes after the last of {count} records")
 
 
+def with_append_time(record: ConsumerRecord) -> ConsumerRecord:
+    """Mark a record whose timestamp the broker has set."""
+    record.timestamp_type = "LogAppendTime"
+    return record
+
+
 def _varint(data: bytes, at: int, begun: int, max_bytes: int = 5) -> tuple[int, int]:
     """The rest of a varint whose first two bytes are `begun`. Returns the number, still in zigzag form, and the
     position after it.

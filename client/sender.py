@@ -13,6 +13,7 @@ from barnabas.client.connection import CannotConnect, ConnectionLost
 from barnabas.client.errors import BrokerError, ClientClosed, ClientError
 from barnabas.client.metadata import ClusterView, Node, nodes_of
 from barnabas.client.offsets import Place
+from barnabas.client.receipts import UnnoticedLosses
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
@@ -34,6 +35,9 @@ class Sender:
         self._transactions: Final = transactions
         self.woken = False
         """Whether it has been woken and has not run since."""
+        self.is_logging_losses = transactions is None
+        """Not needed while something else reports them: a transaction's commit, or the producer's close."""
+        self._losses: Final = UnnoticedLosses()
         self._work = trio.Event()
         self._asking_for_id = False
         self._enrolling = False
@@ -76,6 +80,8 @@ class Sender:
         for batch in batches:
             if batch.whole.ended and (ended := self.ended.pop(batch.whole, None)) is not None:
                 ended.set()
+                if self.is_logging_losses:
+                    self._losses.note(batch.whole, ended)
             self.room.set()
         if self.room.is_set():
             self.room = trio.Event()
@@ -130,7 +136,7 @@ class Sender:
     async def _find_leaders(self, batches: list[Batch], nursery: trio.Nursery) -> None:
         why: object = "there is no leader"
         try:
-            await self._cluster.refresh({batch.topic for batch in batches})
+            await self._cluster.refresh({batch.topic for batch in batches}, create=True)
         except ClientError as error:
             if not error.retriable:
                 self._refused(batches, error)

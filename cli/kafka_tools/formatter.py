@@ -77,7 +77,8 @@ class Printer:
         for column in self._columns:
             match column:
                 case "print.timestamp":
-                    yield b"CreateTime:%d" % record.timestamp if record.timestamp >= 0 else b"NO_TIMESTAMP"
+                    kind = record.timestamp_type.encode()
+                    yield b"%b:%d" % (kind, record.timestamp) if record.timestamp >= 0 else b"NO_TIMESTAMP"
                 case "print.partition":
                     yield b"Partition:%d" % record.partition
                 case "print.offset":

@@ -283,10 +283,13 @@ class Membership:
             return frozenset()
         starts = committed | fresh
         self._fetching.add(Position(*place, at.offset, epoch=at.leader_epoch) for place, at in starts.items())
+        self._fetching.withheld.update(places)
+        await _call(self._config.on_assigned, places)
+        self._fetching.withheld.difference_update(places)
         if self._config.offset_reset == "none":
             for place in fresh:
-                self._fetching.refuse(place, _no_start(place))
-        await _call(self._config.on_assigned, places)
+                if self._fetching.position(*place) == UNKNOWN:  # otherwise the callback has chosen the start
+                    self._fetching.refuse(place, _no_start(place))
         self._reader.fetch_more()
         return places
 

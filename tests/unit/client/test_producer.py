@@ -241,7 +241,7 @@ async def test_closing_waits_for_what_is_under_way(brokers: FakeCluster, nursery
             await producer.send("t", b"b")
 
 
-async def test_an_error_in_the_block_closes_at_once_and_comes_out_as_it_is(
+async def test_ctrl_c_in_the_block_closes_at_once_and_comes_out_as_it_is(
     brokers: FakeCluster, nursery: trio.Nursery
 ) -> None:
     brokers.create("t")
@@ -257,9 +257,9 @@ async def test_an_error_in_the_block_closes_at_once_and_comes_out_as_it_is(
         async with cluster_of(brokers) as cluster, Producer(cluster, linger=1000.0) as producer:
             nursery.start_soon(send, producer)
             await trio.testing.wait_all_tasks_blocked()
-            raise KeyError
+            raise KeyboardInterrupt
 
-    with pytest.raises(KeyError):
+    with pytest.raises(KeyboardInterrupt):
         await block()
     await trio.testing.wait_all_tasks_blocked()
     assert len(failed) == 1
