@@ -131,7 +131,7 @@ def _unasked(env: Mapping[str, str]) -> Settings:
 
 def _development_cluster() -> Settings:
     """Leaves out the registry's password, which must not go to another registry that --registry names."""
-    local = find_local_cluster()
+    local = find_local_cluster(DEFAULT_BOOTSTRAP)
     if local is None:
         return Settings()
     security = None if local.client_file is None else read_client_properties(local.client_file).security

@@ -14,6 +14,7 @@ import typer
 from barnabas.cli.access import Access
 from barnabas.cli.durations import is_duration, parse_duration
 from barnabas.cli.failures import EXIT_INTERRUPTED, CommandError, UsageError
+from barnabas.cli.fitting import say
 from barnabas.cli.options import noun, parse_places
 from barnabas.cli.progress import Progress, is_watched, progress_bar
 from barnabas.cli.record_lines import HEADERS_END, LineRecord, TextForm, json_line, parse_separator
@@ -58,12 +59,19 @@ class Since:
 
 
 @dataclass(frozen=True, slots=True)
+class Last:
+    """Start this many offsets before the end of each partition."""
+
+    count: int
+
+
+@dataclass(frozen=True, slots=True)
 class Source:
     """The records to read: from `partitions` (empty: all), from `start` on, and when to stop."""
 
     topic: str
     partitions: tuple[int, ...]
-    start: Start | Since
+    start: Start | Since | Last
     follow: bool
     max_records: int | None
     patience: float
@@ -81,7 +89,7 @@ def consume(
             "--from",
             metavar="beginning|end|OFFSET|TIME|DURATION",
             help="Where to start: also a time (2026-01-31T12:00:00, default zone UTC), "
-            "or how long ago (15m). `end` implies --follow.",
+            "how long ago (15m), or the last few of each partition (-10). `end` implies --follow.",
         ),
     ] = "beginning",
     group: Annotated[
@@ -175,6 +183,7 @@ async def _consume(
     ):
         if source.group is None:
             await print_records(consumer, source, line)
+            await _warn_if_past_end(consumer, source)
             return
         starts, ends = await _bounds_in_group(consumer, source)
 
@@ -192,6 +201,14 @@ async def _consume(
     )
     async with member:
         await _print_as_member(member, source, ends, line)
+
+
+async def _warn_if_past_end(consumer: Consumer, source: Source) -> None:
+    """Otherwise a mistaken offset, such as a time in milliseconds, would look like an empty topic."""
+    if isinstance(source.start, int):
+        end = max((await consumer.offsets(dict.fromkeys(consumer.assignment, "latest"))).values(), default=source.start)
+        if source.start > end:
+            say(f"barnabas: warning: --from {source.start} is past the end of {source.topic}, offset {end}", err=True)
 
 
 async def _bounds_in_group(consumer: Consumer, source: Source) -> tuple[dict[Place, int], dict[Place, int]]:
@@ -237,11 +254,14 @@ def _has_joined(member: Consumer) -> bool:
         return False
 
 
-async def _offsets(consumer: Consumer, places: Collection[Place], start: int | Since) -> dict[Place, int]:
+async def _offsets(consumer: Consumer, places: Collection[Place], start: int | Since | Last) -> dict[Place, int]:
     """A partition without a record since that time starts at its end."""
-    if not isinstance(start, Since):
+    if isinstance(start, int):
         return dict.fromkeys(places, start)
     ends = await consumer.offsets(dict.fromkeys(places, "latest"))
+    if isinstance(start, Last):
+        firsts = await consumer.offsets(dict.fromkeys(places, "earliest"))
+        return {place: max(ends[place] - start.count, firsts[place]) for place in places}
     found = await consumer.offsets(dict.fromkeys(places, start.ms))
     return {place: found[place] if found[place] >= 0 else ends[place] for place in places}
 
@@ -251,7 +271,7 @@ async def print_records(consumer: Consumer, source: Source, line: Callable[[Cons
     partitions = source.partitions or sorted((await find_topic(consumer.cluster, source.topic)).partitions)
     places, start = [(source.topic, partition) for partition in partitions], source.start
     starts: Mapping[Place, Start] = (
-        await _offsets(consumer, places, start) if isinstance(start, Since) else dict.fromkeys(places, start)
+        await _offsets(consumer, places, start) if isinstance(start, Since | Last) else dict.fromkeys(places, start)
     )
     await consumer.assign(starts, stop_at_end=not source.follow)
     watched = not source.follow and is_watched(prints=True)
@@ -294,11 +314,13 @@ async def _count(consumer: Consumer, source: Source) -> int:
     return total if source.max_records is None else min(total, source.max_records)
 
 
-def _parse_start(text: str) -> Start | Since:
+def _parse_start(text: str) -> Start | Since | Last:
     if text in _POSITIONS:
         return _POSITIONS[text]
     if text.isdecimal():
         return int(text)
+    if text.startswith("-") and text[1:].isdecimal():
+        return Last(int(text[1:]))
     if is_duration(text):
         return Since(max(time.time_ns() // 1_000_000 - parse_duration(text, "--from"), 0))
     try:

@@ -1,9 +1,10 @@
-"""Finds the cluster that `barnabas dev` runs in the current directory."""
+"""Finds the cluster that `barnabas dev` runs in the current directory, or in one of its subdirectories."""
 
 from __future__ import annotations
 
 import fcntl
 import json
+import os
 from pathlib import Path
 from typing import Final
 
@@ -22,11 +23,37 @@ class LocalCluster:
     client_file: Path | None
 
 
-def find_local_cluster() -> LocalCluster | None:
-    """The cluster that runs here, if any. A stopped one does not count, because its ports may be another's by now."""
-    directory = next(filter(_is_running, _DIRECTORIES), None)
-    if directory is None:
-        return None
+def find_local_cluster(default_bootstrap: str) -> LocalCluster | None:
+    """The cluster that runs here, if any. A stopped one does not count, because its ports may be another's by now.
+
+    If several run in subdirectories, only the one at the default address is an obvious choice.
+    """
+    if (directory := next(filter(_is_running, _DIRECTORIES), None)) is not None:
+        return _read(directory)
+    found = {directory: _read(directory) for directory in running_below()}
+    usual = [cluster for cluster in found.values() if default_bootstrap in cluster.bootstrap.split(",")]
+    if len(found) > 1 and not usual:
+        listed = " and in ".join(f"{directory} ({cluster.bootstrap})" for directory, cluster in found.items())
+        raise UsageError(f"`barnabas dev` runs in {listed}; choose one with --bootstrap")
+    return next(iter(usual or found.values()), None)
+
+
+def running_below() -> list[Path]:
+    """The subdirectories in which this user runs a cluster. In a place like /tmp, other users have some too."""
+    try:
+        with os.scandir() as entries:
+            running = [Path(entry.name) for entry in entries if entry.is_dir() and _is_running(Path(entry.name))]
+        return sorted(directory for directory in running if directory.lstat().st_uid == os.geteuid())
+    except (FileNotFoundError, PermissionError):
+        return []
+
+
+def other_directories(asked: Path) -> str:
+    """The end of a message which says that no cluster runs in `asked`."""
+    return "".join(f"; one runs with --dir {directory}" for directory in running_below() if directory != asked)
+
+
+def _read(directory: Path) -> LocalCluster:
     file = directory / "cluster.json"
     try:
         cluster = json.loads(file.read_text(encoding="utf-8"))
@@ -41,10 +68,15 @@ def find_local_cluster() -> LocalCluster | None:
 def _is_running(directory: Path) -> bool:
     """`barnabas dev` and its nodes hold this lock until the last of them has exited."""
     try:
-        with (directory / ".dev.lock").open("rb") as lock:
+        with open(directory / ".dev.lock", "rb", opener=_open_at_once) as lock:
             fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
     except BlockingIOError:
         return True
-    except (FileNotFoundError, NotADirectoryError, PermissionError):
+    except OSError:
         return False
     return False
+
+
+def _open_at_once(path: str, flags: int) -> int:
+    """A pipe with the lock's name must not stall the command."""
+    return os.open(path, flags | os.O_NONBLOCK)

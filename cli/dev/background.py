@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from barnabas.cli.dev.control import ControlError
 from barnabas.cli.fitting import say
+from barnabas.cli.local_cluster import other_directories
 
 _LOOK_SECONDS: Final = 0.02
 
@@ -41,7 +42,7 @@ def cluster_of(directory: Path) -> dict[str, Any]:
     try:
         cluster: dict[str, Any] = json.loads((directory / "cluster.json").read_text(encoding="utf-8"))
     except FileNotFoundError:
-        raise ControlError(f"no `barnabas dev` has run on {directory}") from None
+        raise ControlError(f"no `barnabas dev` has run on {directory}{other_directories(directory)}") from None
     return cluster
 
 

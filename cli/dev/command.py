@@ -18,6 +18,7 @@ from barnabas.cli.dev.orders import OrderRefused, order
 from barnabas.cli.dev.probe import probe_statuses
 from barnabas.cli.fitting import say
 from barnabas.cli.habits import Verb
+from barnabas.cli.local_cluster import other_directories
 from barnabas.cli.secure.protection import PASSWORD_FILE
 
 if TYPE_CHECKING:
@@ -107,7 +108,7 @@ def _act(action: str, node: str, directory: Path) -> None:
 def status(directory: Directory = DEFAULT_DIRECTORY) -> None:
     """Show the nodes of a cluster that runs on this machine. Exits with 1 if no cluster is running."""
     if not control.somebody_listens(directory):
-        say(f"no `barnabas dev` runs on {directory.absolute()}", err=True)
+        say(f"no `barnabas dev` runs on {directory.absolute()}{other_directories(directory)}", err=True)
         raise typer.Exit(1)
     nodes = nodes_of(directory)
     statuses = probe_statuses(int(node["http"].rpartition(":")[2]) for node in nodes)

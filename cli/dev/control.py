@@ -15,6 +15,8 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+from barnabas.cli.local_cluster import other_directories
+
 ACTIONS = ("kill", "stop", "start", "pause", "resume")
 """The actions that can be applied to a node."""
 END = "end"
@@ -91,7 +93,7 @@ def act(directory: Path, action: str, node: str, timeout: float = 60.0) -> str:
             with connection.makefile("rb") as lines:
                 line = lines.readline(MAX_LINE)
     except (FileNotFoundError, ConnectionRefusedError):
-        raise ControlError(f"no `barnabas dev` runs on {directory}") from None
+        raise ControlError(f"no `barnabas dev` runs on {directory}{other_directories(directory)}") from None
     except TimeoutError:
         raise ControlError(f"{action} {node}: no answer within {timeout:.0f} s") from None
     except ConnectionError:

@@ -13,7 +13,8 @@ from pathlib import Path
 import pytest
 
 import barnabas.testing
-from barnabas.client.blocking import Producer
+from barnabas.cli.kafka_tools.formatter import Printer
+from barnabas.client.blocking import Consumer, Producer
 from command_harness import run_here
 
 pytestmark = pytest.mark.cluster
@@ -81,3 +82,28 @@ def test_a_group_resumes_after_the_last_printed_record(bootstrap: str) -> None:
     first = said(bootstrap, "consume orders --group h --max-records 4")
     assert sorted(first + said(bootstrap, "consume orders -g h")) == list("012345678")
     assert said(bootstrap, "consume orders --group h --from 0") == [], "committed offsets come before --from"
+
+
+def test_the_last_records_of_each_partition(bootstrap: str) -> None:
+    assert said(bootstrap, "consume orders --from -1") == ["6", "7", "8"]
+    assert said(bootstrap, "consume orders:0 -o -20 -e") == ["0", "3", "6"]
+    assert said(bootstrap, "consume orders --from -1 --group last") == ["6", "7", "8"]
+
+
+@pytest.mark.parametrize(("start", "warning"), [(3, ""), (NOON, f"--from {NOON} is past the end of orders, offset 3")])
+def test_a_start_past_the_end(bootstrap: str, start: int, warning: str) -> None:
+    done = run_here("consume", "orders", "--from", str(start), "--bootstrap", bootstrap)
+    assert (done.returncode, done.stdout, done.stderr.removeprefix("barnabas: warning: ").strip()) == (0, "", warning)
+
+
+def test_a_timestamp_is_labelled_with_who_has_set_it(bootstrap: str) -> None:
+    labels = []
+    said(bootstrap, "topic create stamped")
+    for kind in ("CreateTime", "LogAppendTime"):
+        said(bootstrap, f"topic alter stamped --set message.timestamp.type={kind}")
+        said(bootstrap, "produce stamped", stdin="v\n" * 20)
+        labels += [kind.encode()] * 20
+    printer = Printer({"print.timestamp": "true"})
+    with Consumer(bootstrap) as consumer:
+        consumer.assign({("stamped", 0): 0}, stop_at_end=True)
+        assert [printer.line(record).partition(b":")[0] for record in consumer] == labels

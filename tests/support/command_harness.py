@@ -410,6 +410,13 @@ class FakeConsumer(FakeClient):
     async def assign(self, starts: dict[tuple[str, int], int | str], *, stop_at_end: bool = False) -> None:
         self.assigned.append((starts, stop_at_end))
 
+    @property
+    def assignment(self) -> set[tuple[str, int]]:
+        return set(self.assigned[-1][0])
+
+    async def offsets(self, points: dict[tuple[str, int], str]) -> dict[tuple[str, int], int]:
+        return dict.fromkeys(points, 100)
+
     async def next_batch(self) -> list[ConsumerRecord] | None:
         if self.records:
             batch, self.records = self.records, []

@@ -114,7 +114,7 @@ async def test_a_silent_cluster_is_not_waited_for_for_ever(autojump_clock: trio.
     ("options", "complaint"),
     [
         (["--from", "start"], "--from 'start' is neither"),
-        (["--from", "-5"], "--from '-5' is neither"),
+        (["--from", "-5x"], "--from '-5x' is neither"),
         (["--max-records", "0"], "--max-records"),
         (["--json", "--headers"], "--json"),
     ],
