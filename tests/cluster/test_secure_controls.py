@@ -12,5 +12,5 @@ def test_the_controls_need_the_password():
     with kafka(secure=True) as running:
         for password in (None, "", "wrong"):
             with pytest.raises(OrderRefused, match="the password is missing or wrong"):
-                order(running._controls, "heal", password=password)
+                order([*running._own._controls.values()], "heal", password=password)
         running.heal()
