@@ -8,8 +8,9 @@ Each client runs the trio client in a thread of its own. Names, arguments, resul
 from __future__ import annotations
 
 import atexit
+import os
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial, wraps
 from inspect import isawaitable, iscoroutinefunction
 from typing import TYPE_CHECKING, Any, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, Unpack
@@ -24,7 +25,7 @@ from barnabas.client.batch import record_size
 from barnabas.client.client_thread import BlockingClient, ClientThread
 from barnabas.client.consumer import MAX_RECORDS
 from barnabas.client.consumer import Consumer as AsyncConsumer
-from barnabas.client.errors import ClientError
+from barnabas.client.errors import ClientClosed, ClientError
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.groups.member import Generation
 from barnabas.client.offsets import Place
@@ -52,6 +53,7 @@ else:
 
 P = ParamSpec("P")
 T = TypeVar("T")
+Records = TypeVar("Records", bound=list[Any] | None)
 
 
 def _waits(method: Callable[Concatenate[Any, P], Awaitable[T]]) -> Callable[Concatenate[BlockingClient[Any], P], T]:
@@ -184,7 +186,6 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
 
         If the record is refused, this call, the receipt or the next call raises the error.
         """
-        thread = self._thread
         if topic.__class__ is not str or (partition is not None and partition.__class__ is not int):
             topic, partition = destination(topic, partition)
         key_bytes: Any = key
@@ -198,13 +199,23 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         pairs = () if headers == () else header_list(headers)
         size = record_size(key_bytes, value_bytes, pairs)
         parcel = Parcel(topic, value_bytes, key_bytes, pairs, partition, timestamp, size)
-        if (topic, partition) in self._known:
-            self._outbox.put(parcel)
-        else:
-            self._call(lambda producer: self._outbox.take(producer, parcel))
-            if parcel.error is not None:
-                raise parcel.error
-            self._known.add((topic, partition))
+        thread = self._opened
+        if thread is not None and thread.is_here and (topic, partition) in self._known:
+            try:
+                self._outbox.put(parcel)
+                return Receipt(thread, self._outbox, parcel)
+            except ClientClosed:
+                if thread.pid == os.getpid():
+                    raise
+        return self._send_first(parcel)
+
+    def _send_first(self, parcel: Parcel) -> Receipt:
+        """Wait until the producer has taken the record, so that this call raises what it refuses."""
+        thread = self._thread
+        self._call(lambda producer: self._outbox.take(producer, parcel))
+        if parcel.error is not None:
+            raise parcel.error
+        self._known.add((parcel.topic, parcel.partition))
         return Receipt(thread, self._outbox, parcel)
 
     def _serialize(self, by: Serializers, topic: str, key: WriteK | None, value: WriteV) -> tuple[Any, Any]:
@@ -325,19 +336,24 @@ class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
 
     def __next__(self) -> ConsumerRecord[ReadK, ReadV]:
         """The next record. It comes straight from the trio consumer, which therefore knows the one in hand."""
-        thread = self._thread
+        thread = self._opened
+        if thread is None or not thread.is_here:
+            thread = self._thread
         reading = thread.client._reading
         while True:
             try:
                 with thread.turn:
                     record = next(reading.batch, None)
-            except (KeyboardInterrupt, SystemExit):
-                thread.look(AsyncConsumer._read_again)  # the interruption may have ended the batch's generator
+            except ClientError:
+                raise
+            except BaseException:  # Ctrl-C, or whatever a signal handler raises, may have ended the batch's generator
+                with suppress(ClientClosed):
+                    thread.look(AsyncConsumer._read_again)
                 raise
             if record is not None:
                 return record
             try:
-                thread.call(lambda _: reading.next_batch())
+                thread.call(_next_batch)
             except StopAsyncIteration:
                 raise StopIteration from None
 
@@ -351,11 +367,39 @@ class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
         self, max_records: int | None = None, max_wait: float | None = None
     ) -> list[ConsumerRecord[ReadK, ReadV]] | None:
         """The next list of `batches`, or None at the end of the iteration."""
-        return self._thread.call(lambda consumer: consumer.next_batch(max_records, max_wait))
+        return self._take(lambda consumer: consumer.next_batch(max_records, max_wait))
 
     def read(self, max_records: int = MAX_RECORDS, max_wait: float = 1.0) -> list[ConsumerRecord[ReadK, ReadV]]:
         """Up to `max_records` records as soon as there are any. Empty if none arrives within `max_wait` seconds."""
-        return self._thread.call(lambda consumer: consumer.read(max_records, max_wait))
+        return self._take(lambda consumer: consumer.read(max_records, max_wait))
+
+    def _take(self, ask: Callable[[AsyncConsumer[Any, Any]], Awaitable[Records]]) -> Records:
+        """Get a list of records. If the caller is interrupted too late to cancel that, they are read again."""
+        thread = self._thread
+        taken: list[ConsumerRecord[Any, Any]] = []
+
+        async def take(consumer: AsyncConsumer[Any, Any]) -> Records:
+            records = await ask(consumer)
+            taken.extend(records or ())
+            return records
+
+        try:
+            return thread.call(take)
+        except BaseException:
+            if taken:
+                with suppress(ClientClosed):
+                    thread.look(partial(_give_back, taken))
+            raise
+
+
+def _next_batch(consumer: AsyncConsumer[Any, Any]) -> Awaitable[bool]:
+    return consumer._reading.next_batch()
+
+
+def _give_back(records: list[ConsumerRecord[Any, Any]], consumer: AsyncConsumer[Any, Any]) -> None:
+    firsts = {(record.topic, record.partition): record.offset for record in reversed(records)}
+    for place in firsts.keys() & consumer.assignment:
+        consumer.seek(*place, firsts[place])
 
 
 async def _in_own_thread(callback: Callable[[frozenset[Place]], object], places: frozenset[Place]) -> None:

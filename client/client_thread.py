@@ -13,10 +13,12 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Awaitable, Callable
-from contextlib import AbstractAsyncContextManager, suppress
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import AbstractAsyncContextManager, contextmanager, suppress
+from contextvars import copy_context
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Generic, NoReturn, Self, TypeVar
+from weakref import WeakSet
 
 import trio
 
@@ -32,6 +34,16 @@ _inherited: Final[list[object]] = []
 """The parents' clients. If they were collected, their tasks would clean up the parents' connections."""
 _reopening: Final[dict[int, threading.Lock]] = {}
 """A lock for each process, because a child may inherit its parent's lock while that is held."""
+_threads: Final[WeakSet[ClientThread[Any]]] = WeakSet()
+
+
+def _after_fork() -> None:
+    for thread in _threads:
+        thread.is_here = False
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork)
 
 
 class _Turns(trio.abc.Instrument):
@@ -52,7 +64,9 @@ class _Call(Generic[T]):
 
     def __init__(self, ask: Callable[[], Awaitable[T]]) -> None:
         self._ask: Final = ask
-        self.scope: Final = trio.CancelScope()
+        self._context: Final = copy_context()
+        self._scope: Final = trio.CancelScope()
+        self._was_started = False
         self.running: Final = threading.Lock()
         self.running.acquire()
         self.has_ended = False
@@ -61,15 +75,23 @@ class _Call(Generic[T]):
 
     def start(self) -> None:
         """A system task outlives the client's block, so a callback can still commit while the client closes."""
+        self._was_started = True
         try:
-            trio.lowlevel.spawn_system_task(self._run)
+            trio.lowlevel.spawn_system_task(self._run, context=self._context)
         except RuntimeError:  # the event loop is ending
+            self._end(ClientClosed(_CLOSED))
+
+    def cancel(self) -> None:
+        """The caller may have been interrupted before it could ask for `start`."""
+        if self._was_started:
+            self._scope.cancel()
+        else:
             self._end(ClientClosed(_CLOSED))
 
     async def _run(self) -> None:
         error: BaseException | None = ClientClosed(_CLOSED)
         try:
-            with self.scope:
+            with self._scope:
                 try:
                     self.result, error = await self._ask(), None
                 except BaseException as raised:
@@ -98,6 +120,10 @@ class ClientThread(Generic[C]):
         self.turn: Final = threading.RLock()
         self.pid: Final = os.getpid()
         """The process that has the thread."""
+        self.is_here = True
+        """False in a forked child. For each record, this saves the system call that a comparison of `pid` needs. Only
+        `pid` is certain, because a server written in C may fork without telling Python.
+        """
         self.client: C
         self._make: Final = make
         self._beside: Final = beside
@@ -107,38 +133,63 @@ class ClientThread(Generic[C]):
         self._stop: Final = trio.Event()
         self._leaving: BaseException | None = None
         self._error: BaseException | None = None
+        _threads.add(self)
 
     def open(self) -> None:
         """Start the thread, and wait until the client is open. Raises the error if that fails."""
-        self._thread.start()
-        self._started.wait()
+        try:
+            self._thread.start()
+            self._started.wait()
+        except BaseException as error:  # nobody will close it, and a consumer would keep its partitions
+            self._ask_to_leave(error)
+            raise
         if self._error is not None:
             self._thread.join()
             raise self._error
 
     def close(self, error: BaseException | None) -> None:
         """Leave the client's block with this error, and wait until it exits. Raises any other error from the block."""
-        self._leaving = error
-        with suppress(ClientClosed):  # it ended by itself, and its error is raised below
-            self.soon(self._stop.set)
-        self._thread.join()
+        self._ask_to_leave(error)
+        with self._without_turn():
+            self._thread.join()
         if self._error is not None and self._error is not error:
             raise self._error
+
+    def _ask_to_leave(self, error: BaseException | None) -> None:
+        self._leaving = error
+        with suppress(ClientClosed):  # it has ended by itself, or it is still opening and will see `_leaving`
+            self.soon(self._stop.set)
+
+    @contextmanager
+    def _without_turn(self) -> Iterator[None]:
+        """For waiting. The caller has the turn if it is a deserializer, or a signal handler that interrupts one."""
+        try:
+            self.turn.release()
+        except RuntimeError:
+            had_turn = False
+        else:
+            had_turn = True
+        try:
+            yield
+        finally:
+            if had_turn:
+                self.turn.acquire()
 
     def call(self, ask: Callable[[C], Awaitable[T]]) -> T:
         """Make an async call of the client, and return the result."""
         if threading.current_thread().name == _THREAD_NAME:
             raise ConfigurationError("an async callback cannot wait for a blocking client: make it a plain function")
         call = _Call(lambda: ask(self.client))
-        self.soon(call.start)
-        try:
-            call.running.acquire()
-        except BaseException:
-            with suppress(ClientClosed):
-                self.soon(call.scope.cancel)
-            if not call.has_ended:
+        with self._without_turn():
+            try:
+                self.soon(call.start)
                 call.running.acquire()
-            raise
+            except BaseException:
+                with suppress(ClientClosed):
+                    self.soon(call.cancel)
+                    if not call.has_ended:
+                        call.running.acquire()
+                raise
         if isinstance(call.error, ClientClosed) and self._error is not None:
             raise call.error from self._error
         if call.error is not None:
@@ -181,7 +232,8 @@ class ClientThread(Generic[C]):
                     nursery.start_soon(self._beside, self.client)
                 self._token = trio.lowlevel.current_trio_token()
                 self._started.set()
-                await self._stop.wait()
+                if self._leaving is None:
+                    await self._stop.wait()
                 nursery.cancel_scope.cancel()
             if self._leaving is not None:
                 raise self._leaving

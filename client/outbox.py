@@ -2,6 +2,9 @@
 
 Switching threads costs many times more than accepting a record. So the user's threads leave their records here, and the
 producer's thread takes all of them at once. A user that is faster than the producer waits in `put`.
+
+Otherwise `put` takes no lock. Ctrl-C or a signal handler may interrupt it anywhere, and a lock that it held would stop
+the producer's thread.
 """
 
 from __future__ import annotations
@@ -59,8 +62,10 @@ class Outbox:
         """`soon` makes a call in the producer's thread."""
         self._soon: Final = soon
         self._room: Final = threading.Condition()
-        self._parcels: deque[Parcel] = deque()
+        self._parcels: Final[deque[Parcel]] = deque()
         self._size = 0
+        """Roughly the bytes of the parcels: threads add to it without a lock."""
+        self._is_woken = False
         self._closed = False
         self._arrived = trio.Event()
         self._carried = trio.Event()
@@ -75,16 +80,25 @@ class Outbox:
         """
         if self._refused is not None:
             self.check()
-        with self._room:
-            while self._size and self._size + parcel.size > _MOST_BYTES and not self._closed:
-                self._room.wait()
-            if self._closed:
-                raise ClientClosed("the producer is closed")
-            is_first = not self._parcels
-            self._parcels.append(parcel)
+        if self._size + parcel.size > _MOST_BYTES:
+            self._wait_for_room(parcel.size)
+        try:
             self._size += parcel.size
-        if is_first:
-            self._soon(self._wake)
+            self._parcels.append(parcel)
+            if not self._is_woken:
+                self._is_woken = True
+                self._soon(self._wake)
+        except BaseException:
+            self._is_woken = False
+            raise
+        if self._closed:
+            raise ClientClosed("the producer is closed")
+
+    def _wait_for_room(self, size: int) -> None:
+        with self._room:
+            while self._parcels and self._size + size > _MOST_BYTES and not self._closed:
+                self._soon(self._wake)
+                self._room.wait()
 
     def check(self) -> None:
         """Raise the error of a refused record, once."""
@@ -103,9 +117,9 @@ class Outbox:
             while True:
                 await self._arrived.wait()
                 self._arrived = trio.Event()
+                self._is_woken, self._carrying, self._size = False, True, 0
+                parcels = [self._parcels.popleft() for _ in range(len(self._parcels))]
                 with self._room:
-                    parcels, self._parcels, self._size = self._parcels, deque(), 0
-                    self._carrying = True
                     self._room.notify_all()
                 for parcel in parcels:
                     await self.take(producer, parcel)
@@ -142,11 +156,13 @@ class Outbox:
     async def emptied(self) -> None:
         """Wait until the producer has taken all earlier records."""
         while self._parcels or self._carrying:
+            self._wake()  # `put` may have been interrupted before it did
             await self._carried.wait()
 
     async def receipt(self, parcel: Parcel) -> Receipt:
         """The producer's receipt. Raises the error if the producer refused the record."""
         while parcel.receipt is None and parcel.error is None:
+            self._wake()
             await self._carried.wait()
         if parcel.error is not None:
             if self._refused is parcel:
