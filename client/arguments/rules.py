@@ -19,6 +19,7 @@ Rule = Callable[[Any, str], Any]
 
 _LONGEST_SHOWN: Final = 80
 _MOST_WIRE_SECONDS: Final = (1 << 31) // 1000
+_TRUE: Final = ("true", "yes", "on", "1")
 _SECRETS: Final = ("password", "user_info")
 
 
@@ -44,7 +45,8 @@ def text(value: Any, name: str) -> str:
 
 def flag(value: Any, name: str) -> bool:
     """True or false. The string "false" is refused, because Python would take it for true."""
-    if value not in (True, False, None):
+    is_true_text = isinstance(value, str) and value.lower() in _TRUE
+    if not is_true_text and not isinstance(value, int) and value not in (True, False, None, ""):
         raise wrong(value, name, "True or False")
     return bool(value)
 
@@ -84,10 +86,8 @@ def positive_seconds(value: Any, name: str) -> float:
 
 
 def wire_seconds(value: Any, name: str) -> float:
-    """A duration above zero that brokers are told, as ms in 32 bits."""
-    if (found := positive_seconds(value, name)) > _MOST_WIRE_SECONDS:
-        raise wrong(value, name, f"at most {_MOST_WIRE_SECONDS} seconds")
-    return found
+    """A duration above zero that brokers are told, as ms in 32 bits. Kafka writes "no limit" as the most that fits."""
+    return min(positive_seconds(value, name), _MOST_WIRE_SECONDS)
 
 
 def interval(value: Any, name: str) -> float:

@@ -35,6 +35,12 @@ def _limit(value: Any, name: str) -> Any:
     return value if value == math.inf else int64(value, name)
 
 
+def _bytes_limit(value: Any, name: str) -> Any:
+    """The same for bytes, which are often a fraction of something."""
+    found = number(value, name)
+    return int(found) if math.isfinite(found) else found
+
+
 def text_or_whole(value: Any, name: str) -> Any:
     """A number, or a word in its place."""
     return value if isinstance(value, str) else int32(value, name)
@@ -109,8 +115,9 @@ _BY_NAME: Final[Mapping[str, Rule]] = {
     "now_ms": nouns.milliseconds,
     "page": whole(1),
     "iterations": whole(1),
-    "buffer_memory": _limit,
-    "max_buffered": _limit,
+    "batch_size": _bytes_limit,
+    "buffer_memory": _bytes_limit,
+    "max_buffered": _bytes_limit,
     "max_records": _limit,
     "fetch_min_bytes": whole(0),
     "fetch_max_bytes": whole(0),

@@ -126,7 +126,6 @@ async def async_function(_):
         (lambda: client.Consumer("a:1", enable_auto_commit="false"), "True or False"),
         (lambda: client.Consumer("a:1", group="g", topics="^orders.*"), "re.compile"),
         (lambda: client.Consumer("a:1").seek("t", 0, -1), "offset must be at least 0"),
-        (lambda: client.Consumer("a:1", max_poll_interval=float("inf")), "max_poll_interval must be at most"),
         (lambda: SchemaDeserializer({"url": "http://a"}), "registry must be a URL"),
         (lambda: client.Consumer("a:1", value_deserializer=SchemaDeserializer), "is the class"),
         (lambda: client.Consumer("a:1").pause("t"), "a topic and a partition"),
@@ -166,3 +165,14 @@ async def test_nonsense_in_any_argument_is_refused_by_name(kind):
                 arguments = ["127.0.0.1:1"]
             with pytest.raises(ConfigurationError, match=each.name):
                 await getattr(unopened, name)(*arguments, **named)
+
+
+def test_loose_numbers_and_flags_that_have_one_meaning(bootstrap):
+    with Producer(bootstrap, buffer_memory=2**30 / 10, batch_size=2**31) as producer:
+        producer.send("loose", b"one")
+    settings = {"max_poll_interval": float("inf"), "max_buffered": 2**30 / 10, "check_crcs": "true"}
+    with Consumer(bootstrap, group="loose", topics="loose", auto_offset_reset="earliest", **settings) as one:
+        assert next(one).value == b"one"
+    with Admin(bootstrap, timeout=10**8) as admin:
+        admin.create_topics("only-tried", validate_only="1")
+        assert "only-tried" not in [topic.name for topic in admin.list_topics()]
