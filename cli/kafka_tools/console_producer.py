@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -23,7 +24,7 @@ _PROPERTIES: Final[Known] = {
     "acks": ("acks", lambda text: "all" if text.lower() in ("all", "-1") else int(text)),
     "compression.type": ("compression", str.lower),
     "linger.ms": ("linger", seconds),
-    "batch.size": ("batch_size", int),
+    "batch.size": ("batch_size", lambda text: int(text) or 1),
     "buffer.memory": ("buffer_memory", int),
     "enable.idempotence": ("enable_idempotence", boolean),
     "delivery.timeout.ms": ("delivery_timeout", seconds),
@@ -96,6 +97,17 @@ async def _produce(access: Access, settings: dict[str, Any], target: Target) -> 
         await write_lines(producer, target, lambda _: None)
 
 
+def _separator_pattern(text: bytes) -> re.Pattern[bytes]:
+    """Kafka reads this one separator as a regular expression. A single character, such as `|`, stands for itself."""
+    try:
+        pattern = re.compile(re.escape(text) if len(text) == 1 else text)
+    except re.error as error:
+        raise UsageError(f"--reader-property headers.separator is not a regular expression: {error.msg}") from None
+    if pattern.groups or pattern.match(b""):
+        raise UsageError("--reader-property headers.separator must match some text, and have no groups")
+    return pattern
+
+
 class Reader:
     """Cuts lines into headers, key and value, following the properties of Kafka's LineMessageReader."""
 
@@ -105,7 +117,8 @@ class Reader:
         texts = [properties.get(name, default).replace("\\t", "\t").encode() for name, default in _SEPARATORS.items()]
         if not all(texts):
             raise UsageError("--reader-property: a separator is empty")
-        self._after_key, self._after_headers, self._between_headers, self._after_name = texts
+        self._after_key, self._after_headers, between_headers, self._after_name = texts
+        self._between_headers: Final = _separator_pattern(between_headers)
         self._has_key, self._has_headers, self._is_lenient = (switch(properties, name) for name in _SWITCHES)
         self._null: Final = properties["null.marker"].encode() if "null.marker" in properties else None
 
@@ -113,7 +126,9 @@ class Reader:
         """Raises BadLine if a separator is missing, unless `ignore.error` is set."""
         headers, line = self._cut(line, self._after_headers, "headers delimiter") if self._has_headers else (None, line)
         key, value = self._cut(line, self._after_key, "key separator") if self._has_key else (None, line)
-        parts = [] if headers is None or headers == self._null else headers.split(self._between_headers)
+        parts = [] if headers is None or headers == self._null else self._between_headers.split(headers)
+        while len(parts) > 1 and not parts[-1]:  # as Java splits
+            parts.pop()
         return LineRecord(self._content(value), self._content(key), [self._header(part) for part in parts])
 
     def _header(self, part: bytes) -> Header:

@@ -21,7 +21,7 @@ from barnabas.client.errors import ClientError
 _TARGETS: Final = ("--to-earliest", "--to-latest", "--to-current")
 _TARGETS_WITH_NUMBER: Final = ("--to-offset", "--shift-by")
 _TARGETS_WITH_TEXT: Final = ("--to-datetime", "--by-duration", "--from-file")
-_OF_RESET: Final = ("--all-topics", "--dry-run", "--execute", "--export", *_TARGETS)
+_OF_RESET: Final = ("--dry-run", "--export", *_TARGETS)
 _TYPES: Final = ("classic", "consumer")
 _STATES: Final = (
     *("unknown", "preparingrebalance", "completingrebalance", "stable", "dead", "empty", "assigning", "reconciling"),
@@ -35,13 +35,16 @@ def consumer_groups(arguments: Sequence[str]) -> None:
     options.actions("--list", "--describe", "--delete", "--reset-offsets", "--delete-offsets")
     options.lists("--group")
     options.lists("--topic")
-    options.flags("--all-groups", "--offsets", "--members", "--verbose", *_OF_RESET)
+    options.flags("--all-groups", "--all-topics", "--execute", "--offsets", "--members", "--verbose", *_OF_RESET)
     options.add_argument("--state", nargs="?", const="", metavar="STATE,...")
     options.add_argument("--type", nargs="?", const="", metavar="TYPE,...")
     options.values(*_TARGETS_WITH_TEXT)
     options.numbers("--timeout", *_TARGETS_WITH_NUMBER)
     options.refuse("a broker checks the pattern when a consumer subscribes to it", "--validate-regex")
     options.only_for("reset-offsets", *_OF_RESET, *_TARGETS_WITH_NUMBER, *_TARGETS_WITH_TEXT)
+    # Scripts also give these two to the actions that do so anyway, and Kafka's program accepts that.
+    options.only_for("reset-offsets list describe delete", "--all-topics")
+    options.only_for("reset-offsets delete delete-offsets", "--execute")
     options.only_for("reset-offsets delete-offsets", "--topic")
     options.only_for("describe", "--offsets", "--members", "--verbose")
     options.only_for("list describe", "--state")

@@ -26,10 +26,17 @@ _OVERRIDDEN: Final = (
     "value.deserializer",
 )
 """Kafka's programs set these themselves."""
+_OF_ALL_COMMANDS: Final = ("default.api.timeout.ms",)
+"""In a file, these are read by `access_of`."""
 _TUNING: Final = (
     *("connections.max.idle.ms", "max.in.flight.requests.per.connection", "max.poll.records", "max.request.size"),
     *("metadata.max.age.ms", "receive.buffer.bytes", "reconnect.backoff.max.ms", "reconnect.backoff.ms", "retries"),
     *("retry.backoff.max.ms", "retry.backoff.ms", "send.buffer.bytes"),
+    *("client.dns.lookup", "compression.gzip.level", "compression.lz4.level", "compression.zstd.level"),
+    *("default.api.timeout.ms", "enable.metrics.push", "metadata.max.idle.ms", "metadata.recovery.strategy"),
+    *("metadata.recovery.rebootstrap.trigger.ms", "metric.reporters", "metrics.num.samples", "metrics.recording.level"),
+    *("metrics.sample.window.ms", "partitioner.adaptive.partitioning.enable", "partitioner.availability.timeout.ms"),
+    *("socket.connection.setup.timeout.max.ms", "socket.connection.setup.timeout.ms", "transaction.timeout.ms"),
 )
 """These tune Java's client. They do not choose which records are read or written, or where."""
 
@@ -91,7 +98,7 @@ def client_of(
                 settings[argument] = parse(text.strip())
             except ValueError:
                 raise UsageError(f"{name}={text} is not a value that works here") from None
-        elif name in _TUNING:
+        elif name in _TUNING and (name in given or name not in _OF_ALL_COMMANDS):
             options.warn(f"{name} tunes Java's client, and has no effect here")
         elif (name in unsupported and text.strip()) or (
             name in given and name not in _OVERRIDDEN and not name.startswith(_SECURITY)
