@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from barnabas.client.arguments.nouns import setting_text
+from barnabas.client.jaas_file import JAAS_FILE, jaas_section, module_of
+from barnabas.client.kafka_opts import system_property
 from barnabas.server.setting_variables import kafka_variables
 from barnabas.testing.errors import ClusterError
 
@@ -54,13 +56,13 @@ def container_settings(
 ) -> ContainerSettings:
     """`volumes` has the path on this machine for each path in the container. The clients' `listener` gets `port`."""
     texts = {name.replace("KAFKA_CFG_", "KAFKA_"): setting_text(value, name) for name, value in variables.items()}
-    if "java.security.auth.login.config" in texts.get("KAFKA_OPTS", ""):
-        raise ClusterError("a JAAS file in KAFKA_OPTS is not read: set KAFKA_LISTENER_NAME_..._SASL_JAAS_CONFIG")
-    given = {variable.name: _on_this_machine(variable.text, volumes) for variable in kafka_variables(texts)}
+    given = {variable.name: on_this_machine(variable.text, volumes) for variable in kafka_variables(texts)}
     pairs = given.get("listener.security.protocol.map", "").split(",")
     protocols = dict(pair.strip().partition(":")[::2] for pair in pairs)
     of_both = {name: value for name, value in given.items() if not name.startswith(_INSIDE) and name not in _PATHS}
+    has_logins = protocols.get(listener, protocol).upper().startswith("SASL")
     of_broker = {
+        **(_from_jaas_file(texts, volumes, listener, given) if has_logins else {}),
         "node.id": given.get("node.id", given.get("broker.id", "1")),
         "listeners": f"{listener}://{HOST}:{port},{_OWN}://{HOST}:0",
         "listener.security.protocol.map": (
@@ -71,7 +73,36 @@ def container_settings(
     return ContainerSettings(of_both, of_broker, given.get("barnabas.cluster.id", given.get("kraft.cluster.id")))
 
 
-def _on_this_machine(value: str, volumes: Mapping[str, str]) -> str:
+def _from_jaas_file(
+    variables: Mapping[str, str], volumes: Mapping[str, str], listener: str, given: Mapping[str, str]
+) -> dict[str, str]:
+    """The JAAS file that KAFKA_OPTS names, as settings. The broker itself sees only the variables of this process."""
+    path = system_property(JAAS_FILE, variables)
+    if path is None:
+        return {}
+    here = {**variables, "_JAVA_OPTIONS": f'-D{JAAS_FILE}="{on_this_machine(path, volumes)}"'}
+    prefix = f"listener.name.{listener.lower()}"
+    enabled = given.get(f"{prefix}.sasl.enabled.mechanisms", given.get("sasl.enabled.mechanisms", "GSSAPI"))
+    settings = {}
+    try:
+        section = jaas_section(f"{listener.lower()}.KafkaServer", "KafkaServer", environment=here)
+        for mechanism in enabled.replace(",", " ").split():
+            options = None if section is None else section.options(mechanism)
+            if options is not None:
+                words = (f"{_quoted(name)}={_quoted(value)}" for name, value in options.items())
+                text = f"{module_of(mechanism)} required {' '.join(words)};"
+                settings[f"{prefix}.{mechanism.lower()}.sasl.jaas.config"] = text
+    except ValueError as error:
+        raise ClusterError(f"{error}; with_volume_mapping gives the container a file") from None
+    return {name: text for name, text in settings.items() if name not in given}
+
+
+def _quoted(text: str) -> str:
+    return '"' + text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n") + '"'
+
+
+def on_this_machine(value: str, volumes: Mapping[str, str]) -> str:
+    """The value, unless it is a path in one of the volumes."""
     for inside, outside in volumes.items():
         if value == inside or value.startswith(f"{inside.rstrip('/')}/"):
             return outside + value.removeprefix(inside.rstrip("/"))

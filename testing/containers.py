@@ -22,13 +22,15 @@ from types import SimpleNamespace, TracebackType
 from typing import Any, Final, NamedTuple, Self
 
 from barnabas.testing import schema_registry
-from barnabas.testing.container_settings import HOST, container_settings
+from barnabas.testing.container_settings import HOST, container_settings, on_this_machine
 from barnabas.testing.errors import ClusterError
 
 kafka_config: Final = SimpleNamespace(limit_broker_to_first_host=False)
 """As in testcontainers. The broker here has only one address anyway."""
 
 _ADDRESS_OPTIONS: Final = ("--bootstrap-server", "--broker-list")
+_INNER_PORT: Final = 9092
+"""The port of testcontainers' listener for brokers, which needs no login."""
 
 
 class ExecResult(NamedTuple):
@@ -67,6 +69,7 @@ class KafkaContainer:
         self.volumes: dict[str, dict[str, str]] = {}
         self._name = name
         self._broker: WrappedContainer | None = None
+        self._last_port: int | None = None
         self.with_exposed_ports(port, *(ports or ()))
         for volume in volumes or ():
             self.with_volume_mapping(*volume)
@@ -153,6 +156,7 @@ class KafkaContainer:
         """Stop the broker, and delete its data."""
         broker, self._broker = self._broker, None
         if broker is not None:
+            self._last_port = broker.port
             broker.remove()
 
     def __enter__(self) -> Self:
@@ -170,8 +174,13 @@ class KafkaContainer:
         return self._broker
 
     def get_bootstrap_server(self) -> str:
-        """The address for `bootstrap.servers`."""
-        return f"{HOST}:{self.get_wrapped_container().port}"
+        """The address for `bootstrap.servers`. After `stop`, it is the one that the broker had."""
+        return f"{HOST}:{self._port()}"
+
+    def _port(self) -> int:
+        if self._broker is None and self._last_port is not None:
+            return self._last_port
+        return self.get_wrapped_container().port
 
     def get_container_host_ip(self) -> str:
         """The broker's host."""
@@ -179,7 +188,7 @@ class KafkaContainer:
 
     def get_exposed_port(self, port: int | str) -> int:
         """The broker's port, whatever port inside the container is asked for."""
-        return self.get_wrapped_container().port
+        return self._port()
 
     def get_container_id(self) -> str:
         """An id that differs between containers."""
@@ -205,11 +214,7 @@ class KafkaContainer:
         tool = Path(words[0]).name.removesuffix(".sh") if words else ""
         if not tool.startswith("kafka-") or any(re.fullmatch(r"[|&;<>]+", word) for word in words):
             raise ClusterError(f"there is no container to run {command!r} in: only one of Kafka's tools can run")
-        for index, word in enumerate(words):
-            if words[index - 1] in _ADDRESS_OPTIONS:
-                words[index] = self.get_bootstrap_server()
-            elif "=" in word and (option := word.partition("=")[0]) in _ADDRESS_OPTIONS:
-                words[index] = f"{option}={self.get_bootstrap_server()}"
+        words = [self._from_outside(before, word) for before, word in zip(["", *words], words, strict=False)]
         done = subprocess.run(
             [sys.executable, "-m", "barnabas.cli.kafka_tools", f"{tool}.sh", *words[1:]],
             stdin=subprocess.DEVNULL,
@@ -219,6 +224,18 @@ class KafkaContainer:
             check=False,
         )
         return ExecResult(done.returncode, done.stdout)
+
+    def _from_outside(self, before: str, word: str) -> str:
+        """A word of a command, with this machine's address or path in place of the container's."""
+        option, equals, value = word.partition("=") if word.startswith("--") else ("", "", word)
+        if (option or before) in _ADDRESS_OPTIONS and ":" in value:  # --broker-list may also have ids
+            is_inner = value.endswith(f":{_INNER_PORT}") and self.port != _INNER_PORT
+            value = self.get_wrapped_container().inner_address if is_inner else self.get_bootstrap_server()
+        return option + equals + on_this_machine(value, self._mounts())
+
+    def _mounts(self) -> dict[str, str]:
+        """The path on this machine for each path in the container."""
+        return {mount["bind"]: path for path, mount in self.volumes.items()}
 
     def _host_port(self) -> int:
         """The port that the user chose for clients, or 0. Many tests bind 9092, although the container's is 9093."""
@@ -233,6 +250,8 @@ class WrappedContainer:
         self.short_id: Final = self.id[:12]
         self.name: Final = owner._name or f"barnabas-{self.short_id}"
         self.port = owner._host_port()
+        self.inner_address = ""
+        """The address of the listener for brokers."""
         self.status = "created"
         self._owner: Final = owner
         self._directory: Final = tempfile.TemporaryDirectory(prefix="barnabas-")
@@ -246,7 +265,7 @@ class WrappedContainer:
         if self.status == "running":
             return
         owner = self._owner
-        volumes = {mount["bind"]: path for path, mount in owner.volumes.items()}
+        volumes = owner._mounts()
         settings = container_settings(owner.env, volumes, owner.listener_name, owner.security_protocol, self.port)
         nodes = embedded(
             directory=self._directory.name,
@@ -256,10 +275,11 @@ class WrappedContainer:
             cluster_id=owner.cluster_id or settings.cluster_id,
             is_scratch=True,
         )
-        address = self._running.enter_context(nodes).bootstrap.partition(",")[0]
+        address, _, self.inner_address = self._running.enter_context(nodes).bootstrap.partition(",")
         self.port, self.status = int(address.rpartition(":")[2]), "running"
-        # Tests wait for these words of Kafka's.
-        self._lines.append(f"[KafkaServer id={settings.of_broker['node.id']}] started: Kafka Server started")
+        # Tests wait for these words of Kafka's and Redpanda's.
+        node = settings.of_broker["node.id"]
+        self._lines.append(f"[KafkaServer id={node}] started: Kafka Server started. Started Kafka API server")
 
     def stop(self, timeout: float | None = None) -> None:
         """Stop the broker cleanly."""

@@ -73,3 +73,21 @@ def test_redpanda_has_a_schema_registry():
     with RedpandaContainer() as redpanda:
         assert SchemaRegistry(redpanda.get_schema_registry_address()).blocking.subjects() == []
         assert redpanda.get_exposed_port(8081) != redpanda.get_exposed_port(9092)
+
+
+def test_a_jaas_file_and_tools_inside_a_container_with_passwords(tmp_path):
+    (tmp_path / "jaas.conf").write_text(
+        'KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="a\\"b\\\\"; };'
+    )
+    (tmp_path / "topic.properties").write_text("retention.ms=12345\n")
+    container = KafkaContainer(security_protocol="SASL_PLAINTEXT").with_volume_mapping(tmp_path, "/etc/kafka/my")
+    container.with_envs(
+        KAFKA_SASL_ENABLED_MECHANISMS="PLAIN", KAFKA_OPTS="-Djava.security.auth.login.config=/etc/kafka/my/jaas.conf"
+    )
+    alice = {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "PLAIN", "sasl_username": "alice"}
+    with container, Admin(address := container.get_bootstrap_server(), sasl_password='a"b\\', **alice) as admin:
+        admin.create_topics("orders")
+        alter = "kafka-configs --bootstrap-server=localhost:9092 --alter --topic orders --add-config-file"
+        assert container.exec(f"{alter} /etc/kafka/my/topic.properties").exit_code == 0
+        assert container.exec("kafka-log-dirs --bootstrap-server :9092 --describe --broker-list 1").exit_code == 0
+    assert container.get_bootstrap_server() == address
