@@ -76,6 +76,13 @@ _HOMES: Final = {
     "UnreadableRecords": "errors",
 }
 
+if not TYPE_CHECKING:
+    __all__ = list(_HOMES)
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *_HOMES})
+
 
 def __getattr__(name: str) -> object:
     home = _HOMES.get(name)

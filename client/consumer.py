@@ -4,6 +4,7 @@
 
 from __future__ import annotations
 
+import logging
 import re
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AsyncExitStack, suppress
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from barnabas.client.groups.member import Generation
     from barnabas.client.groups.membership import GroupProtocol, Membership, RebalanceCallback
 
+_log: Final = logging.getLogger("barnabas.client")
 Start = int | Literal["earliest", "latest"]
 """The place to begin: an offset, or the start or end of the log at the time of the call."""
 MAX_RECORDS: Final = 500
@@ -137,6 +139,7 @@ class Consumer(TrioClient, Generic[K, V]):
             raise ConfigurationError("topics without a group: give a group, or assign partitions")
         self._offset_reset: Final = auto_offset_reset
         self._was_opened = False
+        self._warns_of_auto_commit = enable_auto_commit and group is not None
         self._read_committed: Final = isolation_level == "read_committed"
         self._fetching: Final = Fetching(
             FetchingConfig(
@@ -246,6 +249,8 @@ class Consumer(TrioClient, Generic[K, V]):
         ]
         if wrong:
             raise ConfigurationError(f'a start of {wrong[0]!r}; it is an offset, "earliest" or "latest"')
+        # `offsets` returns -1 for a time after the last record.
+        starts = {place: "latest" if start == -1 else start for place, start in starts.items()}
         asked: dict[Place, OffsetSpec] = {place: start for place, start in starts.items() if isinstance(start, str)}
         for place in starts:
             if place not in asked:
@@ -315,7 +320,10 @@ class Consumer(TrioClient, Generic[K, V]):
 
     def pause(self, *places: Place | Iterable[Place]) -> None:
         """Stop returning records of these partitions until `resume`."""
-        self._fetching.pause(_flat(places), paused=True)
+        chosen = _flat(places)
+        for place in sorted(chosen - self.assignment):
+            _log.warning("%s-%d is not assigned, so it is not paused", *place)
+        self._fetching.pause(chosen, paused=True)
         self._reading.hold_paused()
         self._fetch_task.wake()
 
@@ -328,7 +336,8 @@ class Consumer(TrioClient, Generic[K, V]):
     async def offsets(self, points: Mapping[Place, OffsetSpec]) -> dict[Place, int]:
         """Find the offset of "earliest", "latest", "max_timestamp" or a time in ms in each partition.
 
-        Raises ClientError if a partition fails.
+        The offset is -1 if no record is that late, and `assign` then starts at the end. Raises ClientError if a
+        partition fails.
         """
         offsets: dict[Place, int] = {}
         for place, found in (await list_offsets(self.cluster, points, read_committed=self._read_committed)).items():
@@ -399,6 +408,9 @@ class Consumer(TrioClient, Generic[K, V]):
 
     def settle(self) -> None:
         """Note that a transaction has committed all records that were read."""
+        if self._warns_of_auto_commit:
+            self._warns_of_auto_commit = False
+            _log.warning("this consumer also commits the records of aborted transactions: set enable_auto_commit=False")
         self._reading.handed_out.settle()
 
     @property

@@ -75,6 +75,9 @@ class FetchTask:
                 nursery.start_soon(self._check, node, positions)
             for position, why in work.troubles:
                 _log.warning("%s cannot be read now; trying again: %s", position, why)
+            for position in work.replaced:
+                _log.warning("%s-%d: the topic was deleted and created again", *position.place)
+                self._arrived()
             with trio.move_on_at(self._fetching.next_deadline(now)):
                 await self._work.wait()
 

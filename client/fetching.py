@@ -13,6 +13,7 @@ These rules hold:
 - If the partitions are assigned again during a fetch, its answer is dropped.
 - If a partition gets a leader of a later epoch, that leader is first asked whether it has the records that were read.
   If an unclean election lost some of them, reading resumes where the logs diverge (KIP-320).
+- If a topic is deleted and created again, the new one is read from its first record.
 - If an offset is out of range, the new position is looked up after the user has received all fetched records. A
   partition without a leader, or without an answer, does not delay the others.
 
@@ -28,6 +29,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import field
 from typing import Final, Literal
 
+from barnabas.client.aborted import without_aborted as without_aborted
 from barnabas.client.errors import BrokerError, ClientError, LogTruncated, UnreadableRecords, may_pass
 from barnabas.client.metadata import ClusterView, Node
 from barnabas.client.positions import UNKNOWN, Cursor, EpochEnd
@@ -40,6 +42,7 @@ from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.protocol.record_batch import CorruptRecords, RecordBatch, iter_batches
+from barnabas.protocol.types import ZERO_UUID
 
 GONE_TOPIC_PATIENCE: Final = 30.0
 OffsetReset = Literal["earliest", "latest", "none"]
@@ -76,6 +79,8 @@ class Work:
     """Ask these leaders where the epoch of the last record that was read ends, and then call `checked`."""
     troubles: list[tuple[Position, str]] = field(default_factory=list)
     """Partitions that could not be read for a while, with the reason. Warn the user."""
+    replaced: list[Position] = field(default_factory=list)
+    """Partitions whose topic was created again. Warn the user, who may also have an error to receive."""
 
 
 @dataclass(slots=True)
@@ -254,6 +259,13 @@ class Fetching:
         for position in self._positions.values():
             if not self._idle(position) or position.retry_at > now:
                 continue
+            position.asked_id = view.topic_id(position.topic)
+            if position.is_replaced_by(position.asked_id):
+                if self._has_unread(position):
+                    continue
+                work.replaced.append(position)
+                if not self._start_over(position):
+                    continue
             if position.reset:
                 if not self._has_unread(position):
                     self._begin(position, work.resets)
@@ -269,6 +281,15 @@ class Fetching:
         self._busy_nodes.update(node.id for node in work.fetches)
         work.troubles = self._troubles(now)
         return work
+
+    def _start_over(self, position: Position) -> bool:
+        """Returns whether reading goes on."""
+        position.topic_ids += (position.asked_id,)
+        if self._config.offset_reset == "none" and position.fetch_offset > 0:
+            self._fail(position, LogTruncated(position.topic, position.partition, position.fetch_offset, 0))
+            return False
+        position.go_to(0)
+        return True
 
     def _begin(self, position: Position, group: list[Position]) -> None:
         position.busy = True
@@ -366,6 +387,8 @@ class Fetching:
 
     def _take(self, position: Position, answer: FetchResponse.PartitionData, now: float) -> None:
         position.attempts, position.warned = 0, False
+        if not position.topic_ids and position.asked_id != ZERO_UUID:
+            position.topic_ids = (position.asked_id,)
         if answer.preferred_read_replica >= 0:
             position.replica = answer.preferred_read_replica
             position.replica_until = now + self._config.replica_lease
@@ -483,22 +506,3 @@ def _source(position: Position, view: ClusterView, now: float) -> Node | None:
             return node
         position.replica = None
     return view.leader(position.topic, position.partition)
-
-
-def without_aborted(
-    batches: Iterable[RecordBatch], aborted: Iterable[FetchResponse.AbortedTransaction] | None
-) -> Iterator[tuple[RecordBatch, bool]]:
-    """Each batch, and whether it belongs to one of these aborted transactions (KIP-98).
-
-    A transaction has the producer's records from its first offset to the marker that aborts it.
-    """
-    coming = deque(sorted(aborted or (), key=lambda each: each.first_offset))
-    open_: set[int] = set()
-    for batch in batches:
-        while coming and coming[0].first_offset <= batch.last_offset:
-            open_.add(coming.popleft().producer_id)
-        if batch.is_control and batch.producer_id in open_:
-            open_.discard(
-                batch.producer_id
-            )  # a marker that commits is impossible here, because the producer's last transaction was aborted
-        yield batch, batch.is_transactional and batch.producer_id in open_

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, Generic, Literal, NamedTuple
 
 from barnabas.client.errors import ClientError
 from barnabas.protocol.dataclass import dataclass
+from barnabas.protocol.types import ZERO_UUID
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
@@ -84,6 +85,7 @@ class Position:
     """A partition that is being read. `cursor` is the user's position, and `fetch_offset` the next record to fetch."""
 
     __slots__ = (
+        "asked_id",
         "attempts",
         "busy",
         "checked_in",
@@ -101,6 +103,7 @@ class Position:
         "retry_at",
         "start",
         "topic",
+        "topic_ids",
         "trouble",
         "warned",
     )
@@ -127,6 +130,10 @@ class Position:
         """The reason why the last attempt failed."""
         self.warned = False
         """Whether the user got a warning about it."""
+        self.asked_id = ZERO_UUID
+        """The topic's id in the last fetch."""
+        self.topic_ids: tuple[bytes, ...] = ()
+        """The ids of the topics with this name that were read. A slow broker may still report an earlier one."""
         self.go_to(offset, epoch)
         self.reset = offset == UNKNOWN
 
@@ -142,6 +149,10 @@ class Position:
         """The last leader epoch whose leader was asked, and has the records that were read (KIP-320)."""
         self.reset = False
         """Whether to look up the start or end of the log, and resume from there."""
+
+    def is_replaced_by(self, topic_id: bytes) -> bool:
+        """Whether the offsets belong to a deleted topic, whose name this one has now."""
+        return bool(self.topic_ids) and topic_id not in self.topic_ids and topic_id != ZERO_UUID
 
     @property
     def offset(self) -> int:

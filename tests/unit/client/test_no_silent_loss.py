@@ -8,7 +8,16 @@ import pytest
 import trio
 
 import barnabas.client
-from barnabas.client import BrokerError, ClientError, Consumer, ConsumerRecord, Producer, UndecodableRecord
+import fake_brokers
+from barnabas.client import (
+    BrokerError,
+    ClientError,
+    Consumer,
+    ConsumerRecord,
+    LogTruncated,
+    Producer,
+    UndecodableRecord,
+)
 from barnabas.client.cluster import Cluster
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.record_builder import build_batch
@@ -84,6 +93,47 @@ async def test_a_seek_past_an_undecodable_record_drops_its_error(cluster):
         assert [record.value for record in await consumer.next_batch()] == [3]
 
 
+@pytest.mark.parametrize("reset", ["earliest", "latest", "none"])
+async def test_a_topic_that_is_created_again_is_read_from_its_start(
+    brokers, cluster, reset, monkeypatch, autojump_clock
+):
+    async def report(topic_id):
+        monkeypatch.setattr(fake_brokers, "topic_id_of", lambda _: topic_id)
+        await cluster.refresh(["t"])
+
+    old_id = fake_brokers.topic_id_of("t")
+    monkeypatch.setattr(brokers, "_name", lambda *_: "t")
+    async with Consumer(cluster, auto_offset_reset=reset) as consumer:
+        await consumer.assign({PLACE: 0})
+        assert len(await consumer.next_batch()) == 4
+        await report(b"n" * 16)
+        if reset == "none":
+            with pytest.raises(LogTruncated, match="from offset 0 to 3"):
+                await consumer.read(10, 5)
+            return
+        assert [record.offset for record in await consumer.read(10, 5)] == [0, 1, 2, 3]
+        for topic_id in (old_id, b"n" * 16):
+            await report(topic_id)
+            assert await consumer.read(10, 5) == [], "old metadata does not start it over again"
+
+
+async def test_the_offset_of_a_time_after_the_last_record_is_the_end(cluster):
+    async with Consumer(cluster, auto_offset_reset="earliest") as consumer:
+        await consumer.assign({PLACE: -1})
+        assert consumer.position(*PLACE) == 4
+
+
+async def test_calls_that_cannot_have_their_effect_are_logged(cluster, caplog):
+    async with Consumer(cluster, group="g") as consumer:
+        consumer.pause(PLACE)
+        consumer.settle()
+        consumer.settle()
+    assert caplog.messages == [
+        "t-0 is not assigned, so it is not paused",
+        "this consumer also commits the records of aborted transactions: set enable_auto_commit=False",
+    ]
+
+
 @pytest.mark.parametrize("error", [ZeroDivisionError, SystemExit])
 async def test_records_are_sent_although_the_block_fails(cluster, error, autojump_clock):
     with suppress(error):
@@ -117,7 +167,7 @@ ARGUMENTS = {
     "LogTruncated": ("t", 0, 9, 5),
     "UndecodableRecord": (ConsumerRecord("t", 0, 2, 1000, None, b"bad", []), ValueError("no number")),
 }
-EXPORTED = [getattr(barnabas.client, name) for name in barnabas.client._HOMES]
+EXPORTED = [getattr(barnabas.client, name) for name in barnabas.client.__all__]
 
 
 @pytest.mark.parametrize(
