@@ -8,7 +8,9 @@ Each client runs the trio client in a thread of its own. Names, arguments, resul
 from __future__ import annotations
 
 import atexit
+import logging
 import os
+import sys
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import partial, wraps
@@ -38,6 +40,7 @@ from barnabas.client.serializer import LookUpFirst, Serializers, serializers
 
 if TYPE_CHECKING:
     from datetime import datetime
+    from multiprocessing.util import Finalize
 
     from barnabas.client.blocking_settings import (
         ConsumerSettings,
@@ -51,6 +54,7 @@ if TYPE_CHECKING:
 else:
     ReadK, ReadV, WriteK, WriteV = (TypeVar(name) for name in ("ReadK", "ReadV", "WriteK", "WriteV"))
 
+_log: Final = logging.getLogger("barnabas.client")
 P = ParamSpec("P")
 T = TypeVar("T")
 Records = TypeVar("Records", bound=list[Any] | None)
@@ -122,6 +126,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         of_key, of_value = (None if codec is None else nouns.codec(codec, name) for name, codec in codecs)
         self._serializers: Final = serializers(of_key, of_value)
         self._outbox: Outbox
+        self._last_flush: Finalize[[], None] | None = None
         self._known: set[tuple[str, int | None]] = set()
         """Partitions that have accepted records in this transaction. Later records for them need no waiting."""
         is_transactional = others.get("transactional_id") is not None
@@ -142,11 +147,36 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         atexit.register(self.close)
         return self
 
-    def _before_closing(self) -> None:
-        self._call(_nothing)
+    def _start(self) -> None:
+        """A worker of `multiprocessing` skips Python's exit handlers, and runs only that package's own."""
+        super()._start()
+        if "multiprocessing" in sys.modules:
+            from multiprocessing import parent_process, util
+
+            if parent_process() is not None:
+                self._last_flush = util.Finalize(None, self.flush, exitpriority=0)
+
+    def _before_closing(self, error: BaseException | None) -> None:
+        async def empty_outbox(producer: AsyncProducer[Any, Any]) -> None:
+            with trio.move_on_after(producer._patience_after(error)) as patience:
+                await self._outbox.emptied()
+            if patience.cancelled_caught:
+                _log.warning("the producer closed before it had accepted all records")
+            try:
+                self._outbox.check()
+            except (ClientError, TypeError, ValueError) as refusal:  # the block's own error is on its way out
+                _log.warning("the producer refused a record: %s", refusal)
+
+        if error is None:
+            self._call(_nothing)
+        else:
+            with suppress(ClientClosed):
+                self._thread.call(empty_outbox)
 
     def _close(self, error: BaseException | None) -> None:
         atexit.unregister(self.close)
+        if self._last_flush is not None:
+            self._last_flush.cancel()
         super()._close(error)
 
     def _call(self, ask: Callable[[AsyncProducer[Any, Any]], Awaitable[T]]) -> T:
@@ -304,6 +334,12 @@ class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
             partial(AsyncConsumer, nouns.bootstrap(bootstrap, "bootstrap"), **others),
             why_not_in_child="two processes cannot share a consumer's partitions",
         )
+
+    def close(self) -> None:
+        """Do what the end of the `with` block does. While an exception is being handled, as in `finally`, the current
+        record counts as not processed.
+        """
+        self._close(None if sys.exception() is None else ClientClosed("the consumer was closed after an error"))
 
     assign = _waits(AsyncConsumer.assign)
     assign_committed = _waits(AsyncConsumer.assign_committed)

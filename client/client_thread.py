@@ -12,6 +12,8 @@ A forked child has no such thread. It must leave the parent's client alone, beca
 from __future__ import annotations
 
 import os
+import select
+import sys
 import threading
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import AbstractAsyncContextManager, contextmanager, suppress
@@ -239,6 +241,17 @@ class ClientThread(Generic[C]):
                 raise self._leaving
 
 
+def _check_real_threads() -> None:
+    """gevent and eventlet remove the system calls that trio needs, and turn threads into coroutines."""
+    gevent = sys.modules.get("gevent.monkey")
+    has_calls = os.name == "nt" or hasattr(select, "epoll") or hasattr(select, "kqueue")
+    if not has_calls or (gevent is not None and gevent.is_module_patched("threading")):
+        raise ConfigurationError(
+            "this client does not work after gevent or eventlet has patched the process: use workers with processes or "
+            "threads, such as gunicorn's sync and gthread"
+        )
+
+
 class BlockingClient(Generic[C]):
     """Opens and closes a client in a thread, and gives a forked child a client of its own."""
 
@@ -280,14 +293,15 @@ class BlockingClient(Generic[C]):
         return ClientThread(self._make)
 
     def _start(self) -> None:
+        _check_real_threads()
         thread = self._new_thread()
         thread.open()
         if self._opened is not None:
             _inherited.append(self._opened)
         self._opened = thread
 
-    def _before_closing(self) -> None:
-        """Called at the end of a block that had no error."""
+    def _before_closing(self, error: BaseException | None) -> None:
+        """Called at the end of the block, with its error."""
 
     def _close(self, error: BaseException | None) -> None:
         thread = self._opened
@@ -298,8 +312,7 @@ class BlockingClient(Generic[C]):
             self._opened = None
             return
         try:
-            if error is None:
-                self._before_closing()
+            self._before_closing(error)
         except BaseException as late:
             error = late
             raise

@@ -1,0 +1,59 @@
+"""However a program ends, a blocking client loses no record."""
+
+import select
+import subprocess
+import sys
+from contextlib import suppress
+
+import pytest
+
+from barnabas.client import ConfigurationError
+from barnabas.client.blocking import Admin, Consumer, Producer
+
+pytestmark = pytest.mark.cluster
+
+WORKER = """
+import multiprocessing, sys
+from barnabas.client.blocking import Producer
+
+producer = Producer(sys.argv[1], linger=1000).open()
+worker = multiprocessing.get_context("fork").Process(target=producer.send_soon, args=("orders", b"last"))
+worker.start()
+worker.join()
+"""
+
+
+@pytest.mark.parametrize("error", [SystemExit, KeyError])
+def test_records_in_the_outbox_are_sent_although_the_block_fails(barnabas, error, monkeypatch):
+    monkeypatch.setattr("barnabas.client.producer._SECONDS_AFTER_ERROR", 100.0)
+    with suppress(error), Producer(barnabas.bootstrap, batch_size=100, buffer_memory=100) as producer:
+        for _ in range(50):
+            producer.send_soon("orders", b"v" * 60)
+        raise error
+    assert len(barnabas.values("orders")) == 50
+
+
+def test_a_worker_process_sends_its_last_records(barnabas):
+    subprocess.run([sys.executable, "-c", WORKER, barnabas.bootstrap], check=True)
+    assert barnabas.values("orders") == [b"last"]
+
+
+@pytest.mark.parametrize(("divisor", "committed"), [(0, 0), (1, 1)])
+def test_close_does_not_commit_the_record_that_failed(barnabas, divisor, committed):
+    with Producer(barnabas.bootstrap) as producer:
+        producer.send("orders", b"one")
+    consumer = Consumer(barnabas.bootstrap, group="billing", topics="orders", auto_offset_reset="earliest").open()
+    with suppress(ZeroDivisionError):
+        try:
+            next(consumer).offset / divisor
+        finally:
+            consumer.close()
+    with Admin(barnabas.bootstrap) as admin:
+        assert admin.group_offsets("billing")["orders", 0].offset == committed
+
+
+def test_a_patched_process_is_told(monkeypatch):
+    for name in ("epoll", "kqueue"):
+        monkeypatch.delattr(select, name, raising=False)
+    with pytest.raises(ConfigurationError, match="gevent or eventlet"):
+        Admin("127.0.0.1:1").open()
