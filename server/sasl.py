@@ -111,6 +111,7 @@ class ScramExchange:
         self._name = ""
         self._by_token = False
         self._nonce = nonce
+        self._final_nonces: tuple[str, ...] = ()
         self._credential: UserScramCredentialRecord | None = None
         self._messages = ""
         """The first messages of both sides, which the proof covers."""
@@ -132,9 +133,11 @@ class ScramExchange:
             raise self._refused()
         if identity not in ("", name):
             raise LoginRefused(_OTHER_IDENTITY, user=name)
-        self._nonce = nonce + self._nonce
+        both = nonce + self._nonce
+        # Before 2.6.1, librdkafka repeats its own part. Our part is still there, so no login can be replayed.
+        self._final_nonces = (both, nonce + both)
         salt = base64.b64encode(self._credential.salt).decode()
-        reply = f"r={self._nonce},s={salt},i={self._credential.iterations}"
+        reply = f"r={both},s={salt},i={self._credential.iterations}"
         self._messages = f"{bare},{reply}"
         return reply.encode(), None
 
@@ -151,7 +154,7 @@ class ScramExchange:
     def _end(self, message: str, credential: UserScramCredentialRecord, now: float) -> tuple[bytes, Principal | None]:
         found = _CLIENT_FINAL.fullmatch(message)
         # A client can hold this message back until after its password or token was withdrawn.
-        if found is None or found[2] != self._nonce or self._look_up(now) != credential:
+        if found is None or found[2] not in self._final_nonces or self._look_up(now) != credential:
             raise self._refused()
         hash_name, signed = SCRAM[self._mechanism], f"{self._messages},{found[1]}".encode()
         signature = hmac.digest(credential.stored_key, signed, hash_name)

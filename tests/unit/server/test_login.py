@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import hmac
 from typing import Any
@@ -167,3 +168,21 @@ def test_a_connection_that_was_refused_stays_so() -> None:
 def test_settings_with_which_nobody_could_log_in_are_refused(changes: dict[str, str], named: str) -> None:
     with pytest.raises(SettingsError, match=named):
         logins(**changes)
+
+
+@pytest.mark.parametrize(
+    ("nonce", "is_accepted"),
+    [("minetheirs", True), ("mineminetheirs", True), ("mine", False), ("theirs", False), ("xminetheirs", False)],
+)
+def test_the_last_message_has_both_nonces_also_as_old_librdkafka_writes_them(nonce, is_accepted):
+    exchange = scram("SCRAM-SHA-256", "alice")
+    first = exchange.answer(b"n,,n=alice,r=mine", 0.0)[0].decode()
+    key = hmac.digest(hashlib.pbkdf2_hmac("sha256", b"secret", b"salt", 4096), b"Client Key", "sha256")
+    signed = f"n=alice,r=mine,{first},c=biws,r={nonce}".encode()
+    proof = bytes(a ^ b for a, b in zip(key, hmac.digest(hashlib.sha256(key).digest(), signed, "sha256"), strict=True))
+    last = f"c=biws,r={nonce},p=".encode() + base64.b64encode(proof)
+    if is_accepted:
+        assert exchange.answer(last, 0.0)[1] == Principal("alice")
+    else:
+        with pytest.raises(LoginRefused):
+            exchange.answer(last, 0.0)
