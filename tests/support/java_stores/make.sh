@@ -36,6 +36,8 @@ convert node.jks node.p12 PKCS12 store-secret
 convert node.jks node.jceks JCEKS key-secret
 convert several.jks several.p12 PKCS12 store-secret
 tool -importcert -keystore trust.p12 -storetype PKCS12 -storepass store-secret -alias CARoot -file ca.crt
+cp node.p12 node-and-ca.p12
+tool -importcert -keystore node-and-ca.p12 -storepass store-secret -alias CARoot -file ca.crt
 tool -J-Dkeystore.pkcs12.certProtectionAlgorithm=NONE -importcert -keystore open-trust.p12 -storetype PKCS12 \
     -storepass store-secret -alias CARoot -file ca.crt
 tool -J-Dkeystore.pkcs12.legacy -importkeystore -srckeystore node.p12 -srcstorepass store-secret \

@@ -14,9 +14,10 @@ from cryptography.hazmat.primitives.serialization import pkcs12
 
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.security import SecuritySettings, security_of
+from barnabas.client.tls.pkcs12 import read_pkcs12
 from barnabas.server.settings import Settings, SettingsError
 from barnabas.server.tls import TlsListener
-from tls import HOST, authority
+from tls import HOST, STORES, authority
 
 PASSWORD = "changeit"
 
@@ -90,3 +91,35 @@ def test_pem_text_itself(keystore: Path) -> None:
         security_of({**settings, "ssl_keyfile": authority().issue_cert("you").private_key_pem.bytes().decode()})
     assert "PEM text" in str(failed.value)
     assert "PRIVATE KEY" not in str(failed.value)
+
+
+def trusted(path, password):
+    store = read_pkcs12(path.read_bytes(), password, None, with_keys=False)
+    return {x509.load_der_x509_certificate(each.encoded).subject.rfc4514_string() for each in store.trusted}
+
+
+@pytest.mark.parametrize(
+    ("name", "as_in_java"),
+    [
+        ("node.p12", {"CN=node"}),
+        ("java-8.p12", {"CN=node"}),
+        ("two-passwords.p12", {"CN=node"}),
+        ("several.p12", {"CN=client", "CN=expired", "CN=server", "CN=server-rsa"}),
+        ("node-and-ca.p12", {"CN=node", "CN=ca"}),
+        ("trust.p12", {"CN=ca"}),
+    ],
+)
+def test_the_cas_in_the_chain_of_a_key_are_not_trusted(name, as_in_java):
+    assert trusted(STORES / name, "store-secret") == as_in_java
+
+
+def test_a_store_of_openssl_trusts_its_own_certificate_or_all_if_it_has_no_key(tmp_path):
+    issued = authority().issue_cert(HOST)
+    key = serialization.load_pem_private_key(issued.private_key_pem.bytes(), None)
+    own = x509.load_pem_x509_certificate(issued.cert_chain_pems[0].bytes())
+    signer = x509.load_pem_x509_certificate(authority().cert_pem.bytes())
+    named = [pkcs12.PKCS12Certificate(signer, b"root")]
+    protection = serialization.BestAvailableEncryption(PASSWORD.encode())
+    for has, expected in (((key, own), own), ((None, None), signer)):
+        (tmp_path / "p").write_bytes(pkcs12.serialize_key_and_certificates(b"node", *has, named, protection))
+        assert trusted(tmp_path / "p", PASSWORD) == {expected.subject.rfc4514_string()}
