@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from barnabas.cli.failures import UsageError
+from barnabas.server.properties import may_be_secret
 
 BOOTSTRAP: Final = "bootstrap.servers"
 PROTOCOL: Final = "security.protocol"
@@ -91,7 +92,8 @@ def _warnings(path: Path, values: Mapping[str, str], unknown: list[str]) -> Iter
     missing += [] if PROTOCOL in values else [PROTOCOL]
     strange = [name for name in unknown if name.partition(".")[0] not in _FIRST_WORDS or name.endswith(tuple(missing))]
     if missing and strange:
-        yield f"{path} does not set {' or '.join(missing)}; ignoring {', '.join(map(_shown, strange))}"
+        shown = ("lines that are not settings" if may_be_secret(name) else _shown(name) for name in strange)
+        yield f"{path} does not set {' or '.join(missing)}; ignoring {', '.join(dict.fromkeys(shown))}"
 
 
 def _shown(name: str) -> str:

@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 
 from barnabas.protocol.dataclass import dataclass
 from barnabas.registry.compatibility import LEVELS
+from barnabas.server.properties import BACKSLASH_HINT, may_be_secret
 
 STORE: Final = "kafkastore."
 """The prefix of the settings for connecting to Kafka, as in `kafkastore.security.protocol`."""
@@ -174,4 +175,6 @@ def _unknown(name: str) -> str:
     from difflib import get_close_matches
 
     nearest = get_close_matches(name, _DEFAULTS, n=1, cutoff=0.6)
+    if not nearest and may_be_secret(name):
+        return f"a line is not a setting; {BACKSLASH_HINT}"
     return f"{name} is not a known setting{f'; did you mean {nearest[0]}?' if nearest else ''}"

@@ -20,6 +20,8 @@ _ESCAPES: Final = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 _ESCAPE: Final = re.compile(r"\\(u[0-9a-fA-F]{4}|.|$)", re.DOTALL)
 _NAME: Final = re.compile(r"(?:[^\\=: \t\f]|\\.)*", re.DOTALL)
 _SEPARATOR: Final = re.compile(r"[ \t\f]*[=:]?[ \t\f]*")
+_PLAIN_WORDS: Final = re.compile(r"[a-z-]*")
+BACKSLASH_HINT: Final = "in a value of several lines, each but the last ends with a backslash"
 
 
 @dataclass(slots=True, frozen=True)
@@ -71,6 +73,13 @@ def parse_properties(text: str) -> tuple[list[Property], list[Malformed]]:
         except ValueError as error:
             malformed.append(Malformed(number, str(error)))
     return found, malformed
+
+
+def may_be_secret(name: str) -> bool:
+    """Whether an unknown name must not be quoted. If a backslash is missing, a line of a key or a password becomes a
+    name. Base64 has neither dots nor underscores.
+    """
+    return not ({".", "_"} & {*name} or _PLAIN_WORDS.fullmatch(name))
 
 
 def _logical_lines(text: str) -> Iterator[tuple[int, str]]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 
@@ -29,6 +30,24 @@ _FOR_SCRIPTS: Final = frozenset(
     }
 )
 """Apache Kafka's start scripts read these. They are not node settings."""
+SECRETS: Final = "/etc/kafka/secrets"
+"""The directory in which Apache Kafka's image looks for the files that the next variables name."""
+_STORES: Final = {
+    "KAFKA_SSL_KEYSTORE_FILENAME": "ssl.keystore.location",
+    "KAFKA_SSL_TRUSTSTORE_FILENAME": "ssl.truststore.location",
+}
+_PASSWORDS: Final = {
+    "KAFKA_SSL_KEY_CREDENTIALS": "ssl.key.password",
+    "KAFKA_SSL_KEYSTORE_CREDENTIALS": "ssl.keystore.password",
+    "KAFKA_SSL_TRUSTSTORE_CREDENTIALS": "ssl.truststore.password",
+}
+_OF_BITNAMI: Final = "cfg."
+_PROTECTIONS: Final = (
+    ("authorizer.class.name", r".*auth.*", r"[\w.]+Authorizer"),
+    ("ssl.client.auth", r".*client\.?auth.*", r"(?i)required|requested|true"),
+    ("listener.security.protocol.map", r".*protocol\.map", r".*:(SSL|SASL).*"),
+)
+"""Settings without which a node is open, with patterns for a wrong name and for a value that asks for protection."""
 
 
 class Variable(NamedTuple):
@@ -57,8 +76,35 @@ def kafka_variables(environment: Mapping[str, str]) -> Iterator[Variable]:
     if _CLUSTER_ID in environment:
         yield Variable("barnabas.cluster.id", environment[_CLUSTER_ID].strip(), _CLUSTER_ID)
     for variable, text in sorted(environment.items()):
-        if variable.startswith(KAFKA_PREFIX) and variable not in _FOR_SCRIPTS:
+        if variable.startswith(KAFKA_PREFIX) and variable not in (*_FOR_SCRIPTS, *_STORES, *_PASSWORDS):
             name = variable.removeprefix(KAFKA_PREFIX).lower().replace("_", ".")
             name = name.replace("...", "-").replace("..", "_")
             for entry in parse_properties(f"{name}={text}")[0]:
                 yield Variable(entry.name, entry.value, variable)
+    yield from _files(_STORES, environment)
+
+
+def password_files(environment: Mapping[str, str]) -> Iterator[Variable]:
+    """The variables such as KAFKA_SSL_KEY_CREDENTIALS. The text of each is the path of a file that holds the value."""
+    return _files(_PASSWORDS, environment)
+
+
+def _files(names: Mapping[str, str], environment: Mapping[str, str]) -> Iterator[Variable]:
+    """A setting's own variable, such as KAFKA_SSL_KEY_PASSWORD, comes first."""
+    for variable, name in names.items():
+        if environment.get(variable) and KAFKA_PREFIX + name.upper().replace(".", "_") not in environment:
+            yield Variable(name, f"{SECRETS}/{environment[variable].strip()}", variable)
+
+
+def lost_protection(name: str, text: str) -> str | None:
+    """The security setting that a variable with this unknown name is meant for. None if it can safely be ignored.
+
+    Applications in the same environment have variables such as KAFKA_SASL_PASSWORD, so the name alone does not tell.
+    """
+    meant = name.removeprefix(_OF_BITNAMI)
+    if meant != name and text and {"ssl", "sasl"} & {*meant.split(".")}:
+        return meant
+    for setting, names, values in _PROTECTIONS:
+        if re.fullmatch(names, name) and re.fullmatch(values, text.strip()):
+            return setting
+    return None

@@ -6,7 +6,6 @@ Each is reported on its own line, with its location. `unread` lists the settings
 
 from __future__ import annotations
 
-import re
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain, starmap
@@ -14,12 +13,21 @@ from operator import itemgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
 
+from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import LocalProtocolError
 from barnabas.server.definitions import Definition, Value, is_unneeded, node_definitions, value_text
-from barnabas.server.properties import read_properties
+from barnabas.server.properties import BACKSLASH_HINT, may_be_secret, parse_properties, read_properties
 from barnabas.server.provided_values import hidden
-from barnabas.server.setting_variables import KAFKA_PREFIX, OWN_PREFIX, kafka_variables, own_variables
+from barnabas.server.setting_variables import (
+    KAFKA_PREFIX,
+    OWN_PREFIX,
+    SECRETS,
+    kafka_variables,
+    lost_protection,
+    own_variables,
+    password_files,
+)
 
 if TYPE_CHECKING:
     from barnabas.server.config_providers import ConfigProviders
@@ -38,8 +46,6 @@ CONFIG_PROVIDERS: Final = "config.providers"
 # Kafka checks only the prefix of these names. The rest is the name of a listener, a mechanism, or a plugin's own
 # setting.
 _OPEN_PREFIXES: Final = ("listener.name.", "config.providers.", "rsm.config.", "rlmm.config.")
-_PART_OF_A_KEY: Final = re.compile(r"[A-Za-z0-9+/]{20,}")
-"""A line of base64, which must not be quoted."""
 
 
 class SettingsError(Exception):
@@ -91,6 +97,7 @@ class Settings:
         Kubernetes sets BARNABAS_PORT and more for a service called barnabas.
         """
         mistakes: list[str] = []
+        unknown_variables: list[Given] = []
         self._providers: ConfigProviders | None = None
         if not is_resolved:
             self._providers, given = _resolved(list(given))
@@ -103,13 +110,21 @@ class Settings:
                 if definition is not None:
                     self._values[entry.name] = definition.parse(entry.text)
                 elif not (entry.name.startswith(_OPEN_PREFIXES) or is_unneeded(entry.name)):
-                    reasons = self.ignored if entry.place.startswith((OWN_PREFIX, KAFKA_PREFIX)) else mistakes
-                    reasons.append(f"{entry.place}: {_unknown(entry.name, definitions)}")
+                    if entry.place.startswith((OWN_PREFIX, KAFKA_PREFIX)):
+                        unknown_variables.append(entry)
+                    else:
+                        mistakes.append(f"{entry.place}: {_unknown(entry.name, definitions)}")
                     continue
                 self._given[entry.name] = entry
             except ValueError as error:
                 assert definition is not None
                 mistakes.append(_illegal(entry, definition, error))
+        for entry in unknown_variables:
+            meant = lost_protection(entry.name, entry.text)
+            if meant is None or meant in self._given:
+                self.ignored.append(f"{entry.place}: {_unknown(entry.name, definitions)}")
+            else:
+                mistakes.append(f"{entry.place}: is not read, so a protection would be missing; set {meant} instead")
         self._take_old_id()
         mistakes += self._contradictions()
         if mistakes:
@@ -129,10 +144,8 @@ class Settings:
         With `with_kafka_variables`, variables such as KAFKA_NODE_ID apply too, as in the official Apache Kafka image.
         """
         file = () if path is None else _from_file(path)
-        variables = [*own_variables(environment or {})]
-        if with_kafka_variables:
-            variables = [*kafka_variables(environment or {}), *variables]
-        return cls(chain(file, starmap(Given, variables), _from_overrides(overrides)))
+        of_image = _from_kafka_variables(environment or {}) if with_kafka_variables else ()
+        return cls(chain(file, of_image, starmap(Given, own_variables(environment or {})), _from_overrides(overrides)))
 
     @classmethod
     def of(cls, values: Mapping[str, object]) -> Settings:
@@ -341,11 +354,11 @@ def _illegal(entry: Given, definition: Definition, error: ValueError) -> str:
 
 
 def _unknown(name: str, definitions: Mapping[str, Definition]) -> str:
-    if _PART_OF_A_KEY.fullmatch(name):
-        return "this line is not a setting; in a value of several lines, each but the last ends with a backslash"
     from difflib import get_close_matches  # rarely needed, and starting should be quick
 
     nearest = get_close_matches(name, definitions, n=1, cutoff=0.6)
+    if not nearest and may_be_secret(name):
+        return f"this line is not a setting; {BACKSLASH_HINT}"
     hint = f"; did you mean {nearest[0]}?" if nearest else ""
     return f"{name} is not a known setting{hint}"
 
@@ -360,6 +373,19 @@ def _from_file(path: Path | str) -> Iterator[Given]:
     found += [(entry.line, Given("", "", f"{path}:{entry.place}", entry.reason)) for entry in malformed]
     for _, entry in sorted(found, key=itemgetter(0)):
         yield entry
+
+
+def _from_kafka_variables(environment: Mapping[str, str]) -> Iterator[Given]:
+    yield from starmap(Given, kafka_variables(environment))
+    for name, path, variable in password_files(environment):
+        try:
+            found, _ = parse_properties(f"{name}={read_text(path, otherwise='latin-1')}")
+        except (OSError, UnreadableText) as error:
+            # The variable may hold the password itself by mistake, so its value is not quoted.
+            why = error.strerror if isinstance(error, OSError) else error.reason
+            yield Given(name, "", variable, f"must name a file in {SECRETS} that holds the password: {why}")
+        else:
+            yield from (Given(name, entry.value, variable) for entry in found if entry.name == name)
 
 
 def _from_overrides(overrides: Sequence[str]) -> Iterator[Given]:

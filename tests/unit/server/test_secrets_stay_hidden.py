@@ -6,11 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
+from barnabas.cli.client_names import check_names
 from barnabas.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
+from barnabas.registry.settings import read_settings
 from barnabas.server.audit_lines import login_refusal
 from barnabas.server.metrics import Metrics
 from barnabas.server.node_pages import node_pages
 from barnabas.server.process import passwords_in_arguments
+from barnabas.server.properties import read_properties
 from barnabas.server.provided_values import note_provided
 from barnabas.server.sasl import LoginRefused
 from barnabas.server.settings import Settings, SettingsError
@@ -22,6 +25,27 @@ def test_a_key_whose_lines_lack_their_backslashes_is_not_quoted(tmp_path):
     with pytest.raises(SettingsError, match=":2: this line is not a setting") as failed:
         Settings.load(file)
     assert "MIGH" not in str(failed.value)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIGHAgEAMBMGByqGSM49AgEGCC\nMIGH+w==\n-----END PRIVATE KEY-----",
+        "#ssl.keystore.key=-----BEGIN PRIVATE KEY-----\\n\\\nMIGHAgEAMBMGByqGSM49\\n\\\n-----END PRIVATE KEY-----",
+        "ssl.key.password=\nMIGHty!",
+    ],
+)
+def test_no_program_quotes_a_secret_that_has_become_a_name(tmp_path, text):
+    file = tmp_path / "file.properties"
+    file.write_text(text)
+    with pytest.raises(SettingsError, match="is not a setting") as of_node:
+        Settings.load(file)
+    values = {entry.name: entry.value for entry in read_properties(file)[0]}
+    [of_command] = check_names(file, values)
+    assert of_command.endswith("ignoring lines that are not settings")
+    with pytest.raises(ValueError, match="is not a setting") as of_registry:
+        read_settings(values)
+    assert "MIGH" not in f"{of_node.value}{of_command}{of_registry.value}"
 
 
 def test_a_login_does_not_show_its_password():

@@ -74,3 +74,59 @@ def test_variables_that_are_no_settings_do_no_harm() -> None:
 def test_they_count_only_where_asked_for() -> None:
     """`barnabas broker` and `barnabas dev` may be started beside programs that have such variables."""
     assert not Settings.load(None, environment={"KAFKA_NODE_ID": "1", "CLUSTER_ID": "x"}).given
+
+
+def test_the_stores_and_passwords_of_kafkas_image_are_files_in_its_secrets(tmp_path, monkeypatch):
+    monkeypatch.setattr("barnabas.server.setting_variables.SECRETS", str(tmp_path))
+    (tmp_path / "creds").write_text("abcdefgh\n")
+    found = settings(
+        KAFKA_SSL_KEYSTORE_FILENAME="k.jks",
+        KAFKA_SSL_TRUSTSTORE_FILENAME="t.jks",
+        KAFKA_SSL_KEYSTORE_CREDENTIALS="creds",
+        KAFKA_SSL_TRUSTSTORE_CREDENTIALS="creds",
+        KAFKA_SSL_KEY_CREDENTIALS="missing",
+        KAFKA_SSL_KEY_PASSWORD="own",
+    )
+    assert found.ignored == []
+    assert {name: given.text for name, given in found.given.items()} == {
+        "ssl.keystore.location": f"{tmp_path}/k.jks",
+        "ssl.truststore.location": f"{tmp_path}/t.jks",
+        "ssl.keystore.password": "abcdefgh",
+        "ssl.truststore.password": "abcdefgh",
+        "ssl.key.password": "own",
+    }
+    with pytest.raises(SettingsError, match="KAFKA_SSL_KEY_CREDENTIALS: must name a file") as failed:
+        settings(KAFKA_SSL_KEY_CREDENTIALS="hunter2")
+    assert "hunter2" not in str(failed.value)
+
+
+AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+
+@pytest.mark.parametrize(
+    ("variable", "text", "meant"),
+    [
+        ("KAFKA_CFG_AUTHORIZER_CLASS_NAME", AUTHORIZER, "authorizer.class.name"),
+        ("KAFKA_AUTHORISER_CLASS_NAME", AUTHORIZER, "authorizer.class.name"),
+        ("BARNABAS_AUTHORIZER_CLASS", AUTHORIZER, "authorizer.class.name"),
+        ("KAFKA_TLS_CLIENT_AUTH", "required", "ssl.client.auth"),
+        ("KAFKA_SSL_CLIENT_AUTHENTICATION", "required", "ssl.client.auth"),
+        ("KAFKA_CFG_SSL_TRUSTSTORE_LOCATION", "/t.jks", "ssl.truststore.location"),
+        ("KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP", "PLAINTEXT:SASL_SSL", "listener.security.protocol.map"),
+    ],
+)
+def test_a_variable_that_asks_for_a_protection_is_never_ignored(variable, text, meant):
+    with pytest.raises(SettingsError, match=f"{variable}: is not read, .* set {meant} instead"):
+        settings(**{variable: text})
+    assert len(settings(overrides=(f"{meant}={text}",), **{variable: text}).ignored) == 1
+
+
+def test_the_security_variables_of_applications_do_no_harm():
+    others = {
+        "KAFKA_SECURITY_PROTOCOL": "SASL_SSL",
+        "KAFKA_SASL_PASSWORD": "secret",
+        "KAFKA_SSL_CLIENT_CERT": "/c.pem",
+        "KAFKA_TLS_CLIENT_AUTH": "none",
+        "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP": "A:PLAINTEXT",
+    }
+    assert len(settings(**others).ignored) == len(others)
