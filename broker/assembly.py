@@ -384,6 +384,7 @@ class Assembly:
             cordoned=lambda: [each.directory_id for each in directories.logs.online if each.cordoned],
             load=LoadReports(self.replicas, lambda: directories.logs.online, trio.current_time).part,
         )
+        self.status.heartbeat_troubles = self._heartbeats.troubles
         self.server.on_advertised = self._addresses_changed
         return self._heartbeats
 

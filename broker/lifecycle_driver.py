@@ -129,6 +129,10 @@ class LifecycleDriver:
                 self._disconnect()
             nursery.cancel_scope.cancel()
 
+    def troubles(self) -> str:
+        """Why the controller has not answered since its last answer. Empty if it has."""
+        return "; ".join(sorted(self._troubles))
+
     async def wait_for_state(self, state: BrokerState) -> None:
         """Wait until the broker has reached this state. Waits for ever if it shuts down before."""
         while self.core.state < state:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from barnabas.broker.directory_assignments import DirectoryAssignments
 from barnabas.broker.lifecycle import BrokerLifecycle, BrokerState
 from barnabas.broker.log_loading import LoadProgress
@@ -36,6 +38,8 @@ class BrokerStatus:
         self._table = table
         self._relay = relay
         self._quorum = quorum
+        self.heartbeat_troubles: Callable[[], str] = str
+        """Why the controller does not answer this broker's registration."""
 
     def missing(self) -> list[str]:
         """The reason why the broker is not ready yet. Empty if it is ready."""
@@ -58,7 +62,7 @@ class BrokerStatus:
         if state >= BrokerState.PENDING_CONTROLLED_SHUTDOWN:
             return ["the broker is shutting down"]
         if self._lifecycle.broker_epoch < 0:
-            troubles = self._quorum.troubles()
+            troubles = self._quorum.troubles() or self.heartbeat_troubles()
             return ["registration with the controller" + (f"; {troubles}" if troubles else "")]
         if state is BrokerState.STARTING:
             return [f"the cluster's metadata (at offset {self._cache.image.offset})"]

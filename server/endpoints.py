@@ -80,12 +80,32 @@ def advertised_listeners(settings: Settings, bound: Mapping[str, int], host_name
     for endpoint in advertised:
         if endpoint.name not in base:
             raise _mistake(settings, name, f"{endpoint.name} is not one of listeners")
-        if endpoint.host in ("0.0.0.0", "::"):
+        host = endpoint.host if explicit else _certified_host(settings, base[endpoint.name])
+        if host in ("0.0.0.0", "::"):
             text = f"{endpoint} reaches nobody; name a host that clients can reach in advertised.listeners"
             raise _mistake(settings, name, text)
         port = endpoint.port or bound.get(endpoint.name, 0)
-        found.append(replace(base[endpoint.name], host=endpoint.host or host_name, port=port))
+        found.append(replace(base[endpoint.name], host=host or host_name, port=port))
     return found
+
+
+def _certified_host(settings: Settings, listener: ListenerAddress) -> str:
+    """The host of a listener that is not advertised. Kafka reaches a controller by its name in
+    `controller.quorum.voters`, so certificates have that name, and not the address on which the controller listens.
+    """
+    is_encrypted = listener.protocol.endswith("SSL")
+    if is_encrypted and not _is_name(listener.host) and [listener.name] == controller_listener_names(settings)[:1]:
+        for voter in settings.list("controller.quorum.voters"):
+            node, _, address = voter.strip().partition("@")
+            host, _, port = address.rpartition(":")
+            is_own = (node, port) == (str(settings.peek("node.id")), str(listener.port))
+            if is_own and (_is_name(host) or not listener.host):
+                return host.strip("[]")
+    return listener.host
+
+
+def _is_name(host: str) -> bool:
+    return ":" not in host and bool(host.strip(".0123456789"))
 
 
 def security_protocol(settings: Settings, listener: str) -> str | None:

@@ -405,8 +405,10 @@ async def test_the_log_says_once_that_no_controller_answers(autojump_clock: Mock
                 w.leader = None
                 w.one.drop_connections()
                 await trio.sleep(30)
+                assert broker.heartbeats.troubles()
                 w.leader = w.one
                 await trio.sleep(30)
+                assert not broker.heartbeats.troubles()
         assert [each["event"] for each in captured].count("no answer from the controller") == 2
 
 

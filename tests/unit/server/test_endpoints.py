@@ -111,3 +111,27 @@ def test_a_mistake_in_the_addresses_of_the_quorum_is_named() -> None:
     settings = Settings.of({"controller.quorum.bootstrap.servers": "a:1,b"})
     with pytest.raises(SettingsError, match="'b' is not host:port"):
         bootstrap_servers(settings, "CONTROLLER")
+
+
+@pytest.mark.parametrize(
+    ("protocol", "listens", "voter", "advertised"),
+    [
+        ("SSL", "", "one.example:9093", "one.example"),
+        ("SSL", "", "[::1]:9093", "::1"),
+        ("SASL_SSL", "10.0.0.1", "one.example:9093", "one.example"),
+        ("SSL", "0.0.0.0", "one.example:9093", "one.example"),
+        ("SSL", "renamed.example", "one.example:9093", "renamed.example"),
+        ("SSL", "10.0.0.2", "10.0.0.1:9093", "10.0.0.2"),
+        ("SSL", "", "one.example:19093", "machine"),
+        ("PLAINTEXT", "", "one.example:9093", "machine"),
+    ],
+)
+def test_an_encrypted_controller_is_reached_by_its_name_among_the_voters(protocol, listens, voter, advertised):
+    values = {
+        "node.id": 1,
+        "listeners": f"CONTROLLER://{listens}:9093",
+        "controller.listener.names": "CONTROLLER",
+        "listener.security.protocol.map": f"CONTROLLER:{protocol}",
+        "controller.quorum.voters": f"2@two.example:9093,1@{voter}",
+    }
+    assert [each.host for each in advertised_listeners(Settings.of(values), {}, "machine")] == [advertised]
