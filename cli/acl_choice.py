@@ -77,6 +77,13 @@ def without_effect(acl: Acl) -> str | None:
     if acl.operation not in operations | {AclOperation.ALL}:
         names = ", ".join(text_of(each) for each in sorted(operations))
         return f"nobody can {text_of(acl.operation)} a {text_of(acl.resource)}; the operations are {names}"
+    kind, _, user = acl.principal.partition(":")
+    if kind != "User":
+        return f"the name of every user begins with User:, not with {kind}:"
+    if user != user.strip():
+        return "the user's name begins or ends with a space"
+    if user != ANYTHING and user.endswith(ANYTHING):
+        return "a user's name is not a pattern; only * by itself stands for every user"
     if not is_address(acl.host):
         return f"clients come from addresses, and not from a name such as {acl.host}"
     if acl.resource == AclResource.TOPIC and acl.name != ANYTHING and reason_invalid(acl.name) is not None:

@@ -14,6 +14,7 @@ from barnabas.cli.fitting import say
 from barnabas.cli.options import AsJson, noun
 from barnabas.cli.output import show_json, show_table
 from barnabas.cli.session import with_admin
+from barnabas.client.config_kinds import BROKER
 
 if TYPE_CHECKING:
     from barnabas.client import Admin
@@ -53,11 +54,21 @@ def set_(
     """Set or change a user's password. Prompts for it, or reads it from the first line of standard input."""
 
     async def run(admin: Admin) -> None:
-        await admin.describe_users()  # check that the cluster answers before asking for a password
+        known = await admin.describe_users()  # check that the cluster answers before asking for a password
+        if name not in known and await _is_super_user(admin, name):
+            say(f"barnabas: User:{name} is in super.users, so this password will allow everything", err=True)
         await admin.set_password(name, _password(name), mechanism=mechanism, iterations=iterations)
 
     with_admin(access, run)
     _show(name, [mechanism], f"user {name} has a password for {mechanism}", as_json=as_json)
+
+
+async def _is_super_user(admin: Admin, name: str) -> bool:
+    """False also if the caller may not see the settings. The nodes of `barnabas secure init` are `User:node`."""
+    broker = str((await admin.describe_cluster()).brokers[0].node.id)
+    found = (await admin.describe_configs(BROKER, [broker]))[broker]
+    listed = [] if isinstance(found, Exception) else [each.value or "" for each in found if each.name == "super.users"]
+    return f"User:{name}" in (each.strip() for text in listed for each in text.split(";"))
 
 
 def _password(name: str) -> str:

@@ -44,6 +44,8 @@ def super_users(settings: Settings) -> frozenset[str]:
         if principal and not principal.partition(":")[2]:
             place = settings.place(SUPER_USERS)
             raise SettingsError([f"{place}: {SUPER_USERS}: {principal!r} is not like User:alice"])
+        if ",User:" in principal.replace(" ", ""):
+            raise SettingsError([f"{settings.place(SUPER_USERS)}: {SUPER_USERS}: separate the users with semicolons"])
     return frozenset(principals) - {""}
 
 

@@ -117,12 +117,13 @@ class BearerExchange:
         """`read` checks the signature. It raises BadToken, or KeysAreOld, which `answer` passes to its caller."""
         self._read: Final = read
         self._rules: Final = rules
-        self._refused = ""
+        self.refusal: LoginRefused | None = None
+        """Set with the first reply, because many clients hang up instead of sending the second message."""
         self.expires: float | None = None
 
     def answer(self, message: bytes, now: float) -> tuple[bytes, Principal | None]:
-        if self._refused:
-            raise LoginRefused(_INVALID, detail=f"the token cannot be used: {self._refused}")
+        if self.refusal is not None:
+            raise self.refusal
         first = _FIRST.fullmatch(message.decode(errors="replace"))
         fields = dict(pair.split("=", 1) for pair in first[2].split("\x01") if pair) if first else {}
         authorization = _AUTHORIZATION.fullmatch(fields.get("auth", ""))
@@ -131,7 +132,7 @@ class BearerExchange:
         try:
             name, self.expires = self._rules.check(self._read(authorization[1]), now)
         except BadToken as error:
-            self._refused = str(error)
+            self.refusal = LoginRefused(_INVALID, detail=f"the token cannot be used: {error}")
             return _INVALID.encode(), None
         identity = (first[1] or "").replace("=2C", ",").replace("=3D", "=")
         if identity not in ("", name):

@@ -365,15 +365,19 @@ def _take_bare(connection: Connection, login: Login, frame: memoryview) -> None:
     from barnabas.server.bearer import KeysAreOld
     from barnabas.server.sasl import LoginRefused
 
+    announced = login.announced_refusal
     try:
         reply, user, _ = login.answer(bytes(frame), trio.current_time(), login.logins.clock())
     except LoginRefused as error:
-        login.logins.refused(connection, error)
+        if error is not announced:
+            login.logins.refused(connection, error)
         connection.mute(login.logins.delay + 1)
         connection.spawn(_close_later, connection, login.logins.delay, f"login refused: {error.detail}")
         return
     except KeysAreOld:
         raise RemoteProtocolError("OAUTHBEARER needs SaslHandshake v1") from None
+    if login.announced_refusal is not None:
+        login.logins.refused(connection, login.announced_refusal)
     if user is not None:
         connection.logged_in(user)
     slot = Slot(len(frame))

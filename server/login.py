@@ -160,6 +160,11 @@ class Login:
         """Whether the client has logged in."""
         return self._user is not None
 
+    @property
+    def announced_refusal(self) -> LoginRefused | None:
+        """The refusal that the client knows from the last reply, and that `answer` raises for its next message."""
+        return self._exchange.refusal if isinstance(self._exchange, BearerExchange) else None
+
     def check(self, api: str, now: float) -> None:
         """Raise RemoteProtocolError if the client may not use this API, because it has not logged in or its login has
         expired.

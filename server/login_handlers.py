@@ -8,7 +8,9 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.sasl_authenticate import SaslAuthenticateRequest, SaslAuthenticateResponse
 from barnabas.protocol.messages.sasl_handshake import SaslHandshakeRequest, SaslHandshakeResponse
 from barnabas.server.bearer import KeysAreOld
+from barnabas.server.connection import Connection
 from barnabas.server.dispatch import Request
+from barnabas.server.login import Login
 from barnabas.server.sasl import LoginRefused
 
 
@@ -31,6 +33,7 @@ async def handle_authenticate(request: Request[SaslAuthenticateRequest]) -> None
         request.reply(SaslAuthenticateResponse(error_code=ErrorCode.ILLEGAL_SASL_STATE, error_message=text))
         return
     message = bytes(request.body.auth_bytes)
+    announced = login.announced_refusal
     try:
         while True:
             try:
@@ -39,15 +42,22 @@ async def handle_authenticate(request: Request[SaslAuthenticateRequest]) -> None
             except KeysAreOld as keys:
                 await keys.refresh()
     except LoginRefused as error:
-        connection.warn("login refused", error.detail, user=error.user)
-        login.logins.refused(connection, error)
+        if error is not announced:
+            _record(connection, login, error)
         await trio.sleep(login.logins.delay)
         request.reply(
             SaslAuthenticateResponse(error_code=ErrorCode.SASL_AUTHENTICATION_FAILED, error_message=str(error))
         )
         connection.drain()
         return
+    if login.announced_refusal is not None:
+        _record(connection, login, login.announced_refusal)
     if user is not None:
         connection.logged_in(user)
     lifetime_ms = int(1000 * (lifetime or 0))
     request.reply(SaslAuthenticateResponse(error_message=None, auth_bytes=reply, session_lifetime_ms=lifetime_ms))
+
+
+def _record(connection: Connection, login: Login, refusal: LoginRefused) -> None:
+    connection.warn("login refused", refusal.detail, user=refusal.user)
+    login.logins.refused(connection, refusal)

@@ -18,18 +18,21 @@ from barnabas.net.memory import MemoryNetwork
 from barnabas.net.transport import TlsError
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
+from barnabas.protocol.messages.sasl_handshake import SaslHandshakeRequest
 from barnabas.protocol.messages.vote import VoteRequest, VoteResponse
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.messages import VoteRequest as RaftVote
 from barnabas.raft.ready import Message
 from barnabas.raft.voters import ReplicaKey, VoterEndpoint
+from barnabas.server.authorization import super_users
 from barnabas.server.links import ChangeableLink, connect_node
 from barnabas.server.login_handlers import handle_authenticate, handle_handshake
 from barnabas.server.permissions.guard import PermissionGuard
 from barnabas.server.quorum_peers import Peers
 from barnabas.server.refused_nodes import RefusedNodes
 from barnabas.server.rights import Rights
-from barnabas.server.settings import Settings
+from barnabas.server.settings import Settings, SettingsError
 from server_harness import ServerHarness
 
 Events = list[MutableMapping[str, Any]]
@@ -69,6 +72,28 @@ async def test_a_wrong_password_is_a_failed_connection_like_others(
     assert [event["event"] for event in events] == ["login refused"]  # and not one for each attempt
     with pytest.raises(CannotConnect, match=r"sasl\.mechanism\.controller\.protocol .* can be PLAIN"):
         await connected(LoginNetwork(harness.network, Credentials("SCRAM-SHA-512", "node", "right")), port, nursery)
+
+
+@pytest.mark.parametrize("answers", [False, True])
+async def test_a_bad_token_is_logged_once_even_if_the_client_does_not_answer(harness, events, answers):
+    handler = "org.apache.kafka.common.security.oauthbearer.internals.unsecured."
+    await harness.start(
+        listeners=["OUTER://127.0.0.1:9092"],
+        listener_security_protocol_map=["OUTER:SASL_PLAINTEXT"],
+        sasl_enabled_mechanisms=["OAUTHBEARER"],
+        sasl_server_callback_handler_class=f"{handler}OAuthBearerUnsecuredValidatorCallbackHandler",
+        listener_name_outer_oauthbearer_sasl_jaas_config="OAuthBearerLoginModule required;",
+        connection_failed_authentication_delay_ms=1,
+    )
+    for key, name in ((ApiKey.SASL_HANDSHAKE, handle_handshake), (ApiKey.SASL_AUTHENTICATE, handle_authenticate)):
+        harness.table.register(key, name)
+    client = await harness.connect()
+    await client.request(SaslHandshakeRequest(mechanism="OAUTHBEARER"), 1)
+    for message in [b"n,,\1auth=Bearer abc.def\1\1", b"\1"][: 1 + answers]:
+        answer = await client.request(SaslAuthenticateRequest(auth_bytes=message), 1)
+    assert answer.error_code == (ErrorCode.SASL_AUTHENTICATION_FAILED if answers else ErrorCode.NONE)
+    [refusal] = [event for event in events if event["event"] == "login refused"]
+    assert "the token cannot be used" in refusal["reason"]
 
 
 async def test_a_certificate_that_has_ended_is_told_by_the_nodes_settings(nursery: trio.Nursery) -> None:
@@ -127,3 +152,9 @@ def test_a_changeable_link_logs_in_as_its_newest_settings_say() -> None:
     assert str(link.credentials) == "user two, PLAIN"
     link.prepare(Settings.of({"listener.security.protocol.map": "OUTER:PLAINTEXT"}))()
     assert link.credentials is None
+
+
+def test_super_users_with_commas_between_them_are_refused():
+    assert super_users(Settings.of({"super.users": "User:CN=a,O=b;User:c"})) == {"User:CN=a,O=b", "User:c"}
+    with pytest.raises(SettingsError, match="separate the users with semicolons"):
+        super_users(Settings.of({"super.users": "User:a, User:b"}))
