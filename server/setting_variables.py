@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 
+from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.server.definitions import node_definitions
 from barnabas.server.properties import parse_properties
 
@@ -87,6 +88,18 @@ def kafka_variables(environment: Mapping[str, str]) -> Iterator[Variable]:
 def password_files(environment: Mapping[str, str]) -> Iterator[Variable]:
     """The variables such as KAFKA_SSL_KEY_CREDENTIALS. The text of each is the path of a file that holds the value."""
     return _files(_PASSWORDS, environment)
+
+
+def read_password(path: str) -> str:
+    """ValueError does not quote the path, because the variable may hold the password itself by mistake."""
+    try:
+        found, malformed = parse_properties(f"password={read_text(path, otherwise='latin-1')}")
+    except (OSError, UnreadableText) as error:
+        why = error.strerror if isinstance(error, OSError) else error.reason
+        raise ValueError(f"must name a file in {SECRETS} that holds the password: {why}") from None
+    if malformed:
+        raise ValueError(f"names a file that cannot be read: {malformed[0].reason}")
+    return found[0].value
 
 
 def _files(names: Mapping[str, str], environment: Mapping[str, str]) -> Iterator[Variable]:

@@ -13,20 +13,19 @@ from operator import itemgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
 
-from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import LocalProtocolError
 from barnabas.server.definitions import Definition, Value, is_unneeded, node_definitions, value_text
-from barnabas.server.properties import BACKSLASH_HINT, may_be_secret, parse_properties, read_properties
+from barnabas.server.properties import BACKSLASH_HINT, may_be_secret, read_properties
 from barnabas.server.provided_values import hidden
 from barnabas.server.setting_variables import (
     KAFKA_PREFIX,
     OWN_PREFIX,
-    SECRETS,
     kafka_variables,
     lost_protection,
     own_variables,
     password_files,
+    read_password,
 )
 
 if TYPE_CHECKING:
@@ -379,13 +378,9 @@ def _from_kafka_variables(environment: Mapping[str, str]) -> Iterator[Given]:
     yield from starmap(Given, kafka_variables(environment))
     for name, path, variable in password_files(environment):
         try:
-            found, _ = parse_properties(f"{name}={read_text(path, otherwise='latin-1')}")
-        except (OSError, UnreadableText) as error:
-            # The variable may hold the password itself by mistake, so its value is not quoted.
-            why = error.strerror if isinstance(error, OSError) else error.reason
-            yield Given(name, "", variable, f"must name a file in {SECRETS} that holds the password: {why}")
-        else:
-            yield from (Given(name, entry.value, variable) for entry in found if entry.name == name)
+            yield Given(name, read_password(path), variable)
+        except ValueError as error:
+            yield Given(name, "", variable, str(error))
 
 
 def _from_overrides(overrides: Sequence[str]) -> Iterator[Given]:

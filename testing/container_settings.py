@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from barnabas.client.arguments.nouns import setting_text
 from barnabas.client.jaas_file import JAAS_FILE, jaas_section, module_of
 from barnabas.client.kafka_opts import system_property
-from barnabas.server.setting_variables import kafka_variables
+from barnabas.server.setting_variables import kafka_variables, password_files, read_password
 from barnabas.testing.errors import ClusterError
 
 HOST: Final = "127.0.0.1"
@@ -57,6 +57,8 @@ def container_settings(
     """`volumes` has the path on this machine for each path in the container. The clients' `listener` gets `port`."""
     texts = {name.replace("KAFKA_CFG_", "KAFKA_"): setting_text(value, name) for name, value in variables.items()}
     given = {variable.name: on_this_machine(variable.text, volumes) for variable in kafka_variables(texts)}
+    for name, path, variable in password_files(texts):
+        given[name] = _password(variable, on_this_machine(path, volumes))
     pairs = given.get("listener.security.protocol.map", "").split(",")
     protocols = dict(pair.strip().partition(":")[::2] for pair in pairs)
     of_both = {name: value for name, value in given.items() if not name.startswith(_INSIDE) and name not in _PATHS}
@@ -95,6 +97,13 @@ def _from_jaas_file(
     except ValueError as error:
         raise ClusterError(f"{error}; with_volume_mapping gives the container a file") from None
     return {name: text for name, text in settings.items() if name not in given}
+
+
+def _password(variable: str, path: str) -> str:
+    try:
+        return read_password(path)
+    except ValueError as error:
+        raise ClusterError(f"{variable} {error}; with_volume_mapping gives the container a file") from None
 
 
 def _quoted(text: str) -> str:

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from barnabas.server.settings import Settings, SettingsError
+from barnabas.testing.container_settings import container_settings
 
 
 def settings(path: Path | None = None, overrides: tuple[str, ...] = (), **environment: str) -> Settings:
@@ -98,6 +99,13 @@ def test_the_stores_and_passwords_of_kafkas_image_are_files_in_its_secrets(tmp_p
     with pytest.raises(SettingsError, match="KAFKA_SSL_KEY_CREDENTIALS: must name a file") as failed:
         settings(KAFKA_SSL_KEY_CREDENTIALS="hunter2")
     assert "hunter2" not in str(failed.value)
+
+
+def test_a_stand_in_for_a_container_finds_the_secrets_in_its_volumes(tmp_path):
+    (tmp_path / "creds").write_text("abcdefgh\n")
+    variables = {"KAFKA_SSL_KEYSTORE_FILENAME": "k.jks", "KAFKA_SSL_KEY_CREDENTIALS": "creds"}
+    found = container_settings(variables, {"/etc/kafka/secrets": str(tmp_path)}, "SSL", "SSL", 1)
+    assert found.of_both == {"ssl.keystore.location": f"{tmp_path}/k.jks", "ssl.key.password": "abcdefgh"}
 
 
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
