@@ -9,7 +9,7 @@ from barnabas.server.settings import Settings, SettingsError
 
 
 def test_the_nodes_settings() -> None:
-    settings = Settings.of({"group.consumer.max.size": 7, "group.consumer.assignors": "range"})
+    settings = Settings.of({"node.id": 1, "group.consumer.max.size": 7, "group.consumer.assignors": "range"})
     config = group_config(settings).consumer
     assert (config.max_size, config.assignors) == (7, ("range",))
     assert config.session_timeout_ms.value == 45_000
@@ -31,7 +31,7 @@ def test_the_nodes_settings() -> None:
 )
 def test_settings_that_cannot_work(values: dict[str, object], message: str) -> None:
     with pytest.raises(SettingsError, match=message):
-        consumer_config(Settings.of(values))
+        consumer_config(Settings.of({"node.id": 1, **values}))
 
 
 @pytest.mark.parametrize(
@@ -44,5 +44,5 @@ def test_settings_that_cannot_work(values: dict[str, object], message: str) -> N
     ],
 )
 def test_migration_policies(policy: str, upgrades: bool, downgrades: bool, mixes: bool) -> None:
-    config = consumer_config(Settings.of({"group.consumer.migration.policy": policy.upper()}))
+    config = consumer_config(Settings.of({"node.id": 1, "group.consumer.migration.policy": policy.upper()}))
     assert (config.upgrades, config.downgrades, config.mixes) == (upgrades, downgrades, mixes)
