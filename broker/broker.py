@@ -27,6 +27,7 @@ from barnabas.broker.handle import BrokerHandle
 from barnabas.broker.lifecycle import BrokerState
 from barnabas.broker.lifecycle_driver import LifecycleDriver
 from barnabas.broker.log_directories import LogDirectories
+from barnabas.broker.member_connections import MemberConnections
 from barnabas.broker.metadata_loader import whole_image_delta
 from barnabas.broker.metrics import add_broker_metrics
 from barnabas.broker.replica_metrics import add_replica_metrics
@@ -73,6 +74,7 @@ class Broker:
         self._parts = Assembly(settings, environment, directories, metadata, nursery)
         self._add_metrics(metrics)
         self._metrics = metrics
+        self._members = MemberConnections()
         self._ready = trio.Event()
         self._heartbeats: LifecycleDriver | None = None
 
@@ -156,7 +158,8 @@ class Broker:
 
                 parts, heartbeats = self._parts, self._heartbeats
                 assert heartbeats is not None  # the pages are served only after it exists
-                controls = TestControls(parts.table, parts.replicas, parts.cleaner, clock, heartbeats.stay_fenced)
+                stay_fenced = heartbeats.stay_fenced
+                controls = TestControls(parts.table, parts.replicas, parts.cleaner, clock, stay_fenced, self._members)
                 made.append(controls.handle)
             return await made[0](request)
 
@@ -208,6 +211,8 @@ class Broker:
             return  # without taking replicas or removing unused logs
         self._take_replicas()
         parts.early.serve_all()
+        if self._settings.bool("barnabas.test.controls"):
+            self._members.watch(parts.table)
         parts.housekeeping.start()
         parts.cleaner.start(self._nursery)
         self._nursery.start_soon(parts.moves.run)

@@ -12,6 +12,7 @@
 | `compact` | compacts the logs of `topic`, down to the last record |
 | `retain` | deletes what the topics' retention does not keep |
 | `clock` | moves the broker's wall clock forward by `seconds`, or sets it `ahead` of the real time |
+| `unused` | changes nothing, and is refused while a member of a group is connected |
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ from barnabas.server.http import Answer, HttpError, HttpRequest, json_answer, te
 
 if TYPE_CHECKING:
     from barnabas.broker.log_cleaning import LogCleaner
+    from barnabas.broker.member_connections import MemberConnections
     from barnabas.broker.replica_manager import ReplicaManager
     from barnabas.server.dispatch import Api, ApiTable
     from barnabas.server.environment import MovableClock
@@ -68,7 +70,9 @@ class TestControls:
         cleaner: LogCleaner,
         clock: MovableClock,
         stay_fenced: Callable[[bool], None],
+        members: MemberConnections,
     ) -> None:
+        self._members = members
         self._table = table
         self._of_today: list[Api] = []
         self._features_of_today: Callable[[], Features] | None = None
@@ -86,6 +90,7 @@ class TestControls:
             "fence": self._fence,
             "pretend": self._pretend,
             "clock": self._move_clock,
+            "unused": self._check_unused,
         }
 
     async def handle(self, request: HttpRequest) -> Answer:
@@ -160,6 +165,10 @@ class TestControls:
                 start, moved = partition.log.retained_from(partition.high_watermark, now_ms), trio.Event()
                 self._replicas.log_starts.move_to(partition, start, moved.set)
                 await moved.wait()
+
+    async def _check_unused(self, _: dict[str, Any]) -> None:
+        if groups := self._members.groups:
+            raise HttpError(409, f"a consumer of the group {', '.join(groups)} is still open")
 
     async def _move_clock(self, given: dict[str, Any]) -> None:
         if "ahead" in given:

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
-from barnabas.cli.dev.orders import OrderRefused, order
+from barnabas.cli.dev.orders import OrderRefused, StillInUse, order
 from barnabas.cli.dev.probe import probe_status
 from barnabas.client.blocking import Admin, Consumer
 from barnabas.server.chosen_failures import FIXTURE_CLIENT_ID
@@ -92,6 +92,18 @@ class Connections:
     def running(self) -> list[int]:
         """The brokers that can take orders."""
         return [broker for broker in self._controls if self._cluster is None or self._cluster.node(broker).is_running]
+
+    def open_consumers(self) -> str | None:
+        """A sentence about the members of groups that are connected, if there are any."""
+        password = None if self._access is None else self._access.password
+        for broker in self.running():
+            try:
+                order([self._controls[broker]], "unused", password=password)
+            except StillInUse as error:
+                return str(error)
+            except OrderRefused:
+                continue  # it is still starting, so it has no clients
+        return None
 
     def control(self, action: str, broker: int | None = None, **given: Any) -> None:
         """Give an order to one broker, or to all that run."""

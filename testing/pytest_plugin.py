@@ -12,8 +12,11 @@ nothing else from Barnabas until a fixture is used.
 
 from __future__ import annotations
 
+import os
 import sys
+import warnings
 from collections.abc import Generator, Iterable, Iterator, Sequence
+from functools import partial
 from importlib.machinery import PathFinder
 from typing import TYPE_CHECKING, Any
 
@@ -44,6 +47,7 @@ class _CompiledBefore:
 sys.meta_path.insert(0, _CompiledBefore)
 
 _ARGUMENTS = ("topics", "brokers", "secure", "settings", "kafka_version")
+_SESSION_FIXTURES = ("barnabas_embedded", "barnabas_secure", "barnabas_cluster")
 _MARKER = (
     "barnabas(topics=None, brokers=1, secure=False, settings=None, kafka_version=None): the cluster that the fixture"
     " `barnabas` gives to this test"
@@ -53,6 +57,21 @@ _MARKER = (
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker."""
     config.addinivalue_line("markers", _MARKER)
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Point out a test whose marker cannot apply to its cluster."""
+    used = {name for name in getattr(item, "fixturenames", ()) if name in ("barnabas", *_SESSION_FIXTURES)}
+    if used and "barnabas" not in used and any(marker.name == "barnabas" for marker in item.own_markers):
+        _warn(item.config, f"the marker applies only to the fixture `barnabas`, not to {min(used)}", item.nodeid)
+
+
+def _warn(config: pytest.Config, text: str, test: str | None = None) -> None:
+    """Add a line to pytest's summary of warnings. Unlike `warnings.warn`, this never fails a test."""
+    test = test or os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" ")[0]
+    message = warnings.WarningMessage(pytest.PytestWarning(text), pytest.PytestWarning, "barnabas", 0)
+    recorded = {"warning_message": message, "when": "runtest", "nodeid": test, "location": None}
+    config.hook.pytest_warning_recorded.call_historic(kwargs=recorded)
 
 
 @pytest.hookimpl(wrapper=True)
@@ -66,10 +85,10 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 
 @pytest.fixture(scope="session")
-def _barnabas_clusters() -> Iterator[SharedClusters]:
+def _barnabas_clusters(pytestconfig: pytest.Config) -> Iterator[SharedClusters]:
     from barnabas.testing.shared import SharedClusters
 
-    with SharedClusters() as clusters:
+    with SharedClusters(partial(_warn, pytestconfig)) as clusters:
         yield clusters
 
 

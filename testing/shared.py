@@ -1,12 +1,14 @@
 """Clusters that the tests of a session share. Each test gets one as if it were new.
 
 A cluster is started for the first test that asks for its shape: brokers, encryption, settings. It is reset after each
-test. If a test did something that cannot be undone, its cluster is stopped, and the next test gets a new one.
+test. If a test did something that cannot be undone, its cluster is stopped, and the next test gets a new one. The same
+happens if it left a consumer running, which would rejoin its group and take the next test's records.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import logging
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -17,6 +19,8 @@ from barnabas.testing.errors import NotRestored
 
 if TYPE_CHECKING:
     from barnabas.testing.running import Kafka
+
+_log: Final = logging.getLogger(__name__)
 
 
 class Shape(NamedTuple):
@@ -30,7 +34,9 @@ class Shape(NamedTuple):
 class SharedClusters:
     """See the module's text. As a context manager it stops them all at the end."""
 
-    def __init__(self) -> None:
+    def __init__(self, warn: Callable[[str], object] = _log.warning) -> None:
+        """`warn` is told why a cluster is replaced."""
+        self._warn: Final = warn
         self._running: Final[dict[Shape, tuple[Kafka, ExitStack]]] = {}
         self._stack: Final = ExitStack()
 
@@ -65,9 +71,12 @@ class SharedClusters:
             yield running
         finally:
             try:
+                if (why := running._own.open_consumers()) is not None:
+                    raise NotRestored(why)
                 running.reset()
             except BaseException as error:
                 del self._running[shape]
                 stop.close()
                 if not isinstance(error, NotRestored):
                     raise
+                self._warn(f"{error}, so the next test gets a new cluster with another address")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import json
 from collections.abc import Iterable
+from http import HTTPStatus
 from http.client import HTTPConnection
 from typing import Any, Final
 
@@ -13,6 +14,10 @@ _SECONDS: Final = 60.0
 
 class OrderRefused(Exception):
     """A broker did not carry out the order. The text says why."""
+
+
+class StillInUse(OrderRefused):
+    """The broker has a client that should be gone. The text says which."""
 
 
 def order(brokers: Iterable[str], action: str, *, password: str | None = None, **given: Any) -> None:
@@ -31,5 +36,7 @@ def order(brokers: Iterable[str], action: str, *, password: str | None = None, *
             raise OrderRefused(f"{action}: the broker at {address} does not answer: {error}") from None
         finally:
             connection.close()
+        if answer.status == HTTPStatus.CONFLICT:
+            raise StillInUse(text.strip())
         if answer.status != 200:
             raise OrderRefused(f"{action}: {text.strip()}")

@@ -98,3 +98,33 @@ def test_a_cluster_that_cannot_be_changed_back_is_replaced(clusters):
     with clusters.fresh(["orders"], secure=True, settings=TOKENS) as following:
         assert following is not running
         assert following.values("orders") == []
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_a_consumer_that_is_left_open_cannot_reach_the_next_test(clusters, protocol, caplog):
+    def member(**more):
+        settings = {"group_protocol": protocol, "auto_offset_reset": "earliest", **more}
+        consumer = Consumer(running.bootstrap, group="billing", topics="orders", **settings).open()
+        with Producer(running.bootstrap) as producer:
+            producer.send("orders", b"one")
+        next(consumer)
+        return consumer
+
+    with clusters.fresh(["orders"]) as first:
+        running = first
+        member(group_instance_id="static").close()
+    with clusters.fresh(["orders"]) as running:
+        assert running is first
+        left_open = member(enable_auto_commit=False)
+    with clusters.fresh() as following:
+        assert following is not first
+    assert "a consumer of the group billing is still open, so the next test gets a new cluster" in caplog.text
+    left_open.close()
+
+
+def test_a_producer_can_serve_several_tests(clusters):
+    with clusters.fresh() as running, Producer(running.bootstrap) as producer:
+        for value in (b"first", b"second"):
+            producer.send("orders", value)
+            assert running.values("orders") == [value]
+            running.reset()
