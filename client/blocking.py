@@ -126,7 +126,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         of_key, of_value = (None if codec is None else nouns.codec(codec, name) for name, codec in codecs)
         self._serializers: Final = serializers(of_key, of_value)
         self._outbox: Outbox
-        self._last_flush: Finalize[[], None] | None = None
+        self._last_flush: Finalize[None] | None = None
         self._known: set[tuple[str, int | None]] = set()
         """Partitions that have accepted records in this transaction. Later records for them need no waiting."""
         is_transactional = others.get("transactional_id") is not None
@@ -416,7 +416,8 @@ class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
 
         async def take(consumer: AsyncConsumer[Any, Any]) -> Records:
             records = await ask(consumer)
-            taken.extend(records or ())
+            if records is not None:
+                taken.extend(records)
             return records
 
         try:
