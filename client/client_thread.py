@@ -20,7 +20,6 @@ from contextlib import AbstractAsyncContextManager, contextmanager, suppress
 from contextvars import copy_context
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Generic, NoReturn, Self, TypeVar
-from weakref import WeakSet
 
 import trio
 
@@ -36,7 +35,8 @@ _inherited: Final[list[object]] = []
 """The parents' clients. If they were collected, their tasks would clean up the parents' connections."""
 _reopening: Final[dict[int, threading.Lock]] = {}
 """A lock for each process, because a child may inherit its parent's lock while that is held."""
-_threads: Final[WeakSet[ClientThread[Any]]] = WeakSet()
+_threads: Final[set[ClientThread[Any]]] = set()
+"""Those that run."""
 
 
 def _after_fork() -> None:
@@ -135,7 +135,6 @@ class ClientThread(Generic[C]):
         self._stop: Final = trio.Event()
         self._leaving: BaseException | None = None
         self._error: BaseException | None = None
-        _threads.add(self)
 
     def open(self) -> None:
         """Start the thread, and wait until the client is open. Raises the error if that fails."""
@@ -218,12 +217,14 @@ class ClientThread(Generic[C]):
             raise ClientClosed(_CLOSED) from self._error
 
     def _run(self) -> None:
+        _threads.add(self)
         try:
             with self.turn:
                 trio.run(self._main, instruments=[_Turns(self.turn)])
         except BaseException as error:  # noqa: BLE001 - raised in the thread that waits for it
             self._error = error
         finally:
+            _threads.discard(self)
             self._started.set()
 
     async def _main(self) -> None:
