@@ -14,7 +14,7 @@ from barnabas.net.transport import Network, TcpNetwork
 from barnabas.protocol.dataclass import dataclass
 from barnabas.server.logging import get_logger
 from barnabas.storage.disk import Disk
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.real_disk import NodeDisk
 
 log = get_logger(__name__)
 
@@ -111,7 +111,7 @@ class Environment:
     """The real machine by default. A simulation passes its own parts."""
 
     network: Network = field(default_factory=TcpNetwork)
-    disk: Callable[[str], Disk] = RealDisk
+    disk: Callable[[str], Disk] = NodeDisk
     """Opens a log directory by its path."""
     clock_ms: Callable[[], int] = wall_clock_ms
     random: random.Random = field(default_factory=random.SystemRandom)

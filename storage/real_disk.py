@@ -9,17 +9,19 @@ import shutil
 from collections.abc import Callable, Sequence
 from functools import partial, wraps
 from operator import itemgetter
-from typing import ClassVar, Final, NoReturn, ParamSpec, TypeVar
+from typing import ClassVar, Concatenate, Final, NoReturn, ParamSpec, TypeVar
 
 from barnabas.storage import cached_reads
 from barnabas.storage.disk import NO_DESCRIPTOR, SHORTAGES, Buffer, DirectoryLocked, Entry, StorageError
 from barnabas.storage.private_files import close_to_others, mode_of
+from barnabas.storage.reserve import NO_ROOM, Reserve, reserves
 from barnabas.storage.spare_descriptors import keep_spares, spares_given_up
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 _IOV_MAX: Final = 1024
+_METADATA_FOLDER: Final = "__cluster_metadata-"
 _UNSUPPORTED: Final = (errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS)
 
 
@@ -39,6 +41,26 @@ def _with_spares(work: Callable[P, T]) -> Callable[P, T]:
     return do
 
 
+def _with_reserve(work: Callable[Concatenate[RealDisk, P], T]) -> Callable[Concatenate[RealDisk, P], T]:
+    """Runs a repeatable call, using the directory's reserve if the disk is full."""
+
+    @wraps(work)
+    def do(disk: RealDisk, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        try:
+            return work(disk, *args, **kwargs)
+        except StorageError as error:
+            if not disk.make_room(error.errno):
+                raise
+        return work(disk, *args, **kwargs)
+
+    return do
+
+
+def _has_records_of_clients(path: str) -> bool:
+    """Segments, including those that the cleaner writes."""
+    return ".log" in os.path.basename(path) and not path.startswith(_METADATA_FOLDER)
+
+
 class RealFile:
     """An operating system file."""
 
@@ -56,6 +78,14 @@ class RealFile:
             written = os.pwritev(self.fd, buffers[:_IOV_MAX], position)
             if written != size:
                 self._write_rest(b"".join(buffers), written, position)
+        except OSError as error:
+            if _has_records_of_clients(self.path) or not self._disk.make_room(error.errno):
+                self._fail(error)
+            self._write_again(b"".join(buffers), position)
+
+    def _write_again(self, data: bytes, position: int) -> None:
+        try:
+            self._write_rest(data, 0, position)
         except OSError as error:
             self._fail(error)
 
@@ -145,12 +175,21 @@ class RealDisk:
 
     __slots__ = ("_root", "directory")
     _file: ClassVar[type[RealFile]] = RealFile
+    _keeps_reserve: ClassVar[bool] = False
 
     def __init__(self, directory: str | os.PathLike[str]) -> None:
         self.directory: str = os.path.abspath(directory)
         self._root = self.directory + "/"
         keep_spares()
 
+    def make_room(self, code: int | None) -> bool:
+        """Give up the reserve if this error number says that the disk is full. Returns whether to try again."""
+        reserve = reserves.get(self.directory) if code in NO_ROOM else None
+        if reserve is not None:
+            reserve.give_up()
+        return reserve is not None
+
+    @_with_reserve
     def open(self, path: str, *, create: bool = False) -> RealFile:
         flags = os.O_RDWR | os.O_CLOEXEC | (os.O_CREAT if create else 0)
         try:
@@ -189,12 +228,14 @@ class RealDisk:
         if os.path.islink((self._root + path).rstrip("/")):
             self._fail(path, _broken_link(error))
 
+    @_with_reserve
     def make_directory(self, path: str) -> None:
         try:
             os.makedirs(self._root + path, mode=mode_of(path, 0o755), exist_ok=True)
         except OSError as error:
             self._fail(path, error)
 
+    @_with_reserve
     def rename(self, path: str, new_path: str) -> None:
         try:
             os.rename(self._root + path, self._root + new_path)
@@ -246,6 +287,14 @@ class RealDisk:
 
     @_with_spares
     def write_file(self, path: str, data: Buffer, *, sync: bool = True) -> None:
+        self._replace(path, data, sync=sync)
+        if sync:
+            self.fsync_directory(os.path.dirname(path))
+        if (reserve := reserves.get(self.directory)) is not None:
+            reserve.refill()
+
+    @_with_reserve
+    def _replace(self, path: str, data: Buffer, *, sync: bool) -> None:
         beside = f"{self._root}{path}.tmp"
         try:
             with open(beside, "wb", buffering=0, opener=partial(os.open, mode=mode_of(path, 0o666))) as file:
@@ -257,8 +306,6 @@ class RealDisk:
             os.rename(beside, self._root + path)
         except OSError as error:
             self._fail(path, error)
-        if sync:
-            self.fsync_directory(os.path.dirname(path))
 
     def keep_private(self) -> list[str]:
         return close_to_others(self.directory)
@@ -286,23 +333,36 @@ class RealDisk:
         except OSError as error:
             os.close(fd)
             self._fail(name, error)
-        return RealLock(fd)
+        if self._keeps_reserve:
+            reserve = reserves[self.directory] = Reserve(fd)
+            reserve.refill()
+        return RealLock(fd, self.directory)
 
     def _fail(self, path: str, error: OSError) -> NoReturn:
         raise StorageError(self.directory, path, error) from error
 
 
+class NodeDisk(RealDisk):
+    """The log directory of a running node, which keeps a reserve of space in it (`reserve.py`)."""
+
+    __slots__ = ()
+    _keeps_reserve = True
+
+
 class RealLock:
     """A flock. It is released at the latest when the process exits."""
 
-    __slots__ = ("_fd",)
+    __slots__ = ("_directory", "_fd")
 
-    def __init__(self, fd: int) -> None:
+    def __init__(self, fd: int, directory: str) -> None:
         self._fd = fd
+        self._directory = directory
 
     def close(self) -> None:
         fd, self._fd = self._fd, -1
         if fd >= 0:
+            if (reserve := reserves.pop(self._directory, None)) is not None:
+                reserve.close()
             os.close(fd)
 
 
