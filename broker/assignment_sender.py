@@ -73,7 +73,11 @@ class AssignmentSender:
         )
         states = (self._image().topics.partition(*key) for key in emptied)
         if lost := sum(state is not None and not state.blank for state in states):
-            log.warning("replicas were lost with their disk, including records that only they had", replicas=lost)
+            log.warning(
+                "replicas were lost with their disk",
+                replicas=lost,
+                advice="they are copied from their leaders; barnabas doctor names any partition that has no other copy",
+            )
         if emptied:
             await self.report_emptied(emptied)
 

@@ -310,16 +310,15 @@ class LeaderFetcher:
         """Append or truncate, and note the new end of the log."""
         replica_log, size = partition.log, 0
         records = outcome.records if isinstance(outcome, Fetched) else None
-        if records and not self._manager.may_replicate(partition, len(records)):
-            self._core.delay(outcome.key, trio.current_time())
-            return
+        # A replica without room still follows the leader's start, because that is how it gets room.
+        fits = not records or self._manager.may_replicate(partition, len(records))
         try:
             if isinstance(outcome, Diverged):
                 before = replica_log.log_end_offset
                 end = partition.truncate_diverged(outcome.epoch, outcome.end_offset, now_ms)
                 log.info("truncated", topic=partition.topic, partition=partition.index, before=before, end=end)
             else:
-                result = partition.append_as_follower(outcome.records, outcome.high_watermark, now_ms)
+                result = partition.append_as_follower(records if fits else None, outcome.high_watermark, now_ms)
                 if result is not None:
                     size = result.size
                     self._manager.statistics.replication_bytes_in += result.size
@@ -339,6 +338,9 @@ class LeaderFetcher:
                 partition=partition.index,
                 reason=str(error),
             )
+            self._core.delay(outcome.key, trio.current_time())
+            return
+        if not fits:
             self._core.delay(outcome.key, trio.current_time())
             return
         self._core.advanced(

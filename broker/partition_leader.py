@@ -251,13 +251,19 @@ class LeaderRole:
 
     @property
     def low_watermark(self) -> int:
-        """No replica that is alive or can be elected has readable records before this offset."""
+        """No replica that is alive or can be elected has readable records before this offset.
+
+        A replica that is still moving here does not count, because a throttle may keep it from fetching for minutes. It
+        joins the ISR only after it has deleted the records too.
+        """
         starts = (each.log_start_offset for each in self.followers.values() if self._may_lead(each.broker_id))
         return min((self.start_offset, *starts))
 
     def _may_lead(self, broker_id: int) -> bool:
         if broker_id in self._maximal or broker_id in self.elr:
             return True
+        if broker_id in self.adding_replicas:
+            return False
         return broker_id not in self.lost_replicas and self._brokers.isr_eligible_epoch(broker_id) is not None
 
     # The ISR

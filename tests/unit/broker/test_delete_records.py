@@ -198,3 +198,15 @@ def test_records_of_an_open_transaction_can_go(broker: BrokerHarness) -> None:
     partition.append(partition.check_append(1), RecordBatch(records), broker.now, broker.now_ms)
     assert answers(delete(broker, ("t", 0, 1))) == [(ErrorCode.NONE, 1)]
     assert partition.last_stable_offset == 1
+
+
+def test_a_replica_that_is_moving_here_is_not_waited_for(broker: BrokerHarness) -> None:
+    broker.create_topic()
+    fill(broker, 3)
+    broker.change(replicas=(1, 2), adding_replicas=(2,))
+    follow(broker, 1)
+    assert answers(delete(broker, ("t", 0, 2))) == [(ErrorCode.NONE, 2)]
+    follow(broker, 3)
+    assert not broker.partition().leader.isr.in_flight, "it still has the deleted records"
+    follow(broker, 3, log_start_offset=2)
+    assert broker.partition().leader.isr.proposed == {1, 2}

@@ -323,3 +323,16 @@ async def test_many_idle_partitions_cost_nothing(tmp_path: Path, autojump_clock:
         assert 8 <= len(handled) <= 12
         assert not any(body.topics or body.forgotten_topics_data for body in handled)
         await wait_all_tasks_blocked()
+
+
+async def test_a_follower_without_room_still_deletes_old_records(tmp_path: Path, autojump_clock: MockClock) -> None:
+    async with pair(tmp_path) as both:
+        both.lead()
+        for value in (b"a", b"b", b"c"):
+            both.leader.produce(("t0", 0, batch(value)))
+        await settle(both, until=lambda: both.leader.partition("t0").high_watermark == 3)
+        both.follower.manager.disk_space.keep_free(1 << 62)
+        both.leader.produce(("t0", 0, batch(b"d")))
+        both.leader.partition("t0").advance_log_start(2)
+        await settle(both, until=lambda: both.leader.partition("t0").leader.low_watermark == 2)
+        assert (both.follower.partition("t0").log.log_start_offset, both.end(both.follower)) == (2, 3)
