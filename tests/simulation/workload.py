@@ -308,6 +308,7 @@ class Workload:
             self.begin(workload_client_metrics.push_metrics, 1, "client metrics")
             self.begin(workload_users.change_passwords, 0, "users")
             self.begin(workload_quotas.change_quotas, 1, "quotas")
+            self.begin(workload_quotas.read_with_quota, 0, "limited reader")
         if load.moves:
             self.begin(workload_moves.move_partitions, 1, "moves")
             self.begin(workload_moves.limit_moves, 0, "move limits")

@@ -26,6 +26,7 @@ from barnabas.protocol.types import ZERO_UUID
 from barnabas.replicated.runtime import Runtime
 from barnabas.server import definitions
 from barnabas.server.committed_batch import CommittedBatch
+from barnabas.server.quotas import ClientQuotas
 from barnabas.server.token_bucket import TokenBucket
 
 
@@ -192,6 +193,22 @@ MUTANTS: Final = (
     Mutant(
         "a client with a quota need not pause",
         (Patch(TokenBucket, "take", nothing),),
+        seed=1,
+        is_common=True,
+        load={"topic_pause": 0.3},
+        extras=("limits",),
+    ),
+    Mutant(
+        "a consumer's quota does not limit the size of an answer",
+        (Patch(ClientQuotas, "may_consume", lambda *_, **__: None),),
+        seed=1,
+        is_common=True,
+        load={"topic_pause": 1.0},
+        extras=("limits",),
+    ),
+    Mutant(
+        "a consumer escapes its quota on a new connection",
+        (Patch(ClientQuotas, "may_consume", lambda *_, **__: 1),),
         seed=1,
         is_common=True,
         load={"topic_pause": 0.3},
