@@ -110,7 +110,14 @@ def forget_broker(
     """Unregister a broker that has stopped and will not come back."""
 
     async def forget(admin: Admin) -> None:
+        brokers = (await admin.describe_cluster()).brokers
         await admin.unregister_broker(broker)
+        if any(each.node.id == broker and not each.fenced for each in brokers):
+            say(
+                f"barnabas: warning: broker {broker} was active. If it is still running, it registers again: stop it, "
+                "and repeat this command",
+                err=True,
+            )
 
     confirm(access, f"Unregister broker {broker}", "Partitions that only it holds go offline.", yes=yes)
     with_admin(access, forget)

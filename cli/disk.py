@@ -54,6 +54,7 @@ def move(
 ) -> None:
     """Move a broker's replicas to another of its log directories. They stay available during the move."""
     wanted = parse_places(topics, "TOPIC")
+    to = to.rstrip("/") or to  # shells complete a directory with a slash, and brokers compare the text
 
     async def begin(admin: Admin) -> dict[str, Done | ClientError]:
         places = await _places(admin, wanted, broker)

@@ -80,6 +80,7 @@ def set_(
         if entity.ip is not None and name != _OF_ADDRESSES:
             raise UsageError(f"{name} limits users and client ids, and not addresses")
     with_admin(access, lambda admin: _alter(admin, entity, values))
+    _warn_of_unlikely_names(entity)
     _show(entity, values, "is limited", as_json=as_json)
 
 
@@ -112,6 +113,19 @@ def remove(
         return removed
 
     _show(entity, with_admin(access, run), "is no longer limited", as_json=as_json)
+
+
+def _warn_of_unlikely_names(entity: QuotaEntity) -> None:
+    """Any text is a legal name, so a quota for a mistaken one would limit nobody without a word."""
+    if entity.user and entity.user.startswith("User:"):
+        meant = entity.user.removeprefix("User:")
+        say(f"barnabas: warning: quotas name users without `User:`; this one does not limit {meant}", err=True)
+    for kind, name in (("user", entity.user), ("client", entity.client_id)):
+        if name and (name == "<default>" or "*" in name):
+            say(
+                f"barnabas: warning: this limits only a {kind} that is named {name}; for all, use --{kind}-defaults",
+                err=True,
+            )
 
 
 async def _alter(admin: Admin, entity: QuotaEntity, quotas: Mapping[str, float | None]) -> None:

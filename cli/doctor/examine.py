@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
@@ -15,6 +16,7 @@ from barnabas.cli.doctor.security import ask_certificate_end, encrypted_ports
 from barnabas.cli.moving import with_moves
 from barnabas.cli.snapshot import Snapshot, is_gone, take
 from barnabas.client.admin import BROKER, TOPIC, Admin, BrokerDescription, BrokerDisks, TopicDescription
+from barnabas.client.connection import ConnectionLost, WrongNode
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import NO_LEADER, Node, PartitionView
 from barnabas.net.addresses import host_port_text, parse_host_port
@@ -33,6 +35,20 @@ async def connect(host: str, port: int) -> None:
     await stream.aclose()
 
 
+async def is_another_node(admin: Admin, node: Node) -> bool:
+    """Whether another node answers at this broker's address. Other failures are left to the checks that follow."""
+    cluster = admin.cluster
+    with trio.move_on_after(_CONNECT_SECONDS), suppress(ConnectionLost, ClientError):
+        if cluster.view.cluster_id is None:
+            await cluster.refresh()
+        try:
+            connection = await cluster.to(node, purpose=cluster.own_purpose("identity"))
+        except WrongNode:
+            return True
+        connection.close()
+    return False
+
+
 async def examine(admin: Admin, between: float) -> Examination:
     """Examine the cluster, and again after `between` seconds unless that is 0. Raises ClientError if the cluster cannot
     be reached at all.
@@ -49,7 +65,7 @@ async def examine(admin: Admin, between: float) -> Examination:
 
 async def _look(admin: Admin) -> Examination:
     cluster = await admin.describe_cluster()
-    unreachable = await _unreachable(cluster.brokers)
+    unreachable = await _unreachable(admin, cluster.brokers)
     silent = frozenset(each.broker for each in unreachable)
     snapshot = await _settled(admin, await take(admin, cluster=cluster, without=silent))
     failures = list(snapshot.failures)
@@ -164,14 +180,16 @@ async def _configs(admin: Admin, kind: int, names: Iterable[str], failures: list
     return found
 
 
-async def _unreachable(brokers: Iterable[BrokerDescription]) -> tuple[Unreachable, ...]:
+async def _unreachable(admin: Admin, brokers: Iterable[BrokerDescription]) -> tuple[Unreachable, ...]:
     """Fenced brokers are tried too. A fenced broker that accepts connections is cut off, not dead."""
     found: list[Unreachable] = []
 
     async def attempt(node: Node) -> None:
-        why = await _why_not(node.host, node.port)
-        if why is not None:
-            found.append(Unreachable(node.id, host_port_text(node.host, node.port), why))
+        address = host_port_text(node.host, node.port)
+        if (why := await _why_not(node.host, node.port)) is not None:
+            found.append(Unreachable(node.id, address, why))
+        elif await is_another_node(admin, node):
+            found.append(Unreachable(node.id, address, "another node answers there", is_taken=True))
 
     async with trio.open_nursery() as nursery:
         for broker in brokers:

@@ -46,6 +46,8 @@ class Unreachable:
     broker: int
     address: str
     why: str
+    is_taken: bool = False
+    """Whether the address leads to another node."""
 
 
 @dataclass(frozen=True, slots=True)

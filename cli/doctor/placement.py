@@ -56,7 +56,20 @@ def _fenced(seen: Examination) -> Iterator[Finding]:
 def _unregistered(seen: Examination) -> Iterator[Finding]:
     registered = {broker.node.id for broker in seen.snapshot.cluster.brokers}
     held = Counter(broker for _, partition in seen.snapshot.partitions() for broker in partition.replicas)
+    # The controllers take an unregistered broker out of every ISR that has another member.
+    in_sync = {broker for _, each in seen.snapshot.partitions() if len(each.isr) > 1 for broker in each.isr}
     for broker in sorted(held.keys() - registered):
+        if broker in in_sync:
+            yield Finding(
+                Severity.ERROR,
+                "missing-listener",
+                f"broker {broker}",
+                "is registered, but does not advertise the listener that this command uses",
+                "clients of this listener cannot use the partitions that it leads",
+                "give its listeners the same names as on the other brokers, and list them in advertised.listeners",
+                ails=frozenset({broker}),
+            )
+            continue
         yield Finding(
             Severity.WARNING,
             "unregistered-broker",
@@ -74,10 +87,14 @@ def _unreachable(seen: Examination) -> Iterator[Finding]:
             Severity.ERROR,
             "unreachable-address",
             f"broker {each.broker}",
-            f"its advertised address {each.address} cannot be connected to from here: {each.why}",
+            f"its advertised address {each.address} leads to another node"
+            if each.is_taken
+            else f"its advertised address {each.address} cannot be connected to from here: {each.why}",
             "clients are sent to this address for every partition that the broker leads",
-            "check that it runs, that clients can reach the address in advertised.listeners, and that no firewall is "
-            "in between",
+            "put the broker's own address in its advertised.listeners, and restart it"
+            if each.is_taken
+            else "check that it runs, that clients can reach the address in advertised.listeners, and that no "
+            "firewall is in between",
             ails=frozenset({each.broker}),
         )
 

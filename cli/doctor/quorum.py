@@ -51,7 +51,7 @@ def check(seen: Examination) -> Iterator[Finding]:
             Severity.NOTE,
             "one-controller",
             "the controllers",
-            "is the only one",
+            "there is only one",
             "while it is down nothing can be changed, and if its disk is lost, so is the cluster",
             "fine for development; production needs three",
         )

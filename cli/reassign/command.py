@@ -169,6 +169,7 @@ def verify(
         if wait:
             await execution.until_done(admin, target, paths)
         moving = await look_twice(admin)
+        await execution.warn_of_obstacles(admin, target, moving)
         current = await current_replicas(admin, target)
         away = await directories.not_there(admin, paths)
         is_done = not moving.partitions and not any(away.values()) and not preserve_throttles
@@ -251,7 +252,13 @@ def cancel(
 @app.command("list")
 def list_moves(as_json: AsJson = False, *, access: Access) -> None:
     """Show the partitions that are moving, with the bytes copied so far and the time left."""
-    moving = with_admin(access, look_twice)
+
+    async def look(admin: Admin) -> Movements:
+        found = await look_twice(admin)
+        await execution.warn_of_obstacles(admin, found.partitions, found)
+        return found
+
+    moving = with_admin(access, look)
     if as_json:
         partitions = [{**_place_facts(place), **_movement_facts(each)} for place, each in moving.partitions.items()]
         show_json({"partitions": partitions, **_total_facts(moving)})

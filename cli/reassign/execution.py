@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from typing import Final
 
 import trio
@@ -93,9 +93,7 @@ async def until_done(admin: Admin, places: Iterable[Place], paths: Directories =
         total = found[1].total
         told: set[str] = set()
         while wanted.intersection(found[1].partitions):
-            for obstacle in sorted(await _obstacles(admin, wanted, found[1]) - told):
-                say(f"barnabas: warning: {obstacle}; repair that, or run `barnabas reassign cancel`", err=True)
-                told.add(obstacle)
+            told |= await warn_of_obstacles(admin, wanted, found[1], told=told)
             tell(total - found[1].total + found[1].copied)
             await trio.sleep(_LOOK_SECONDS)
             found = await look(admin, found)
@@ -106,9 +104,21 @@ async def until_done(admin: Admin, places: Iterable[Place], paths: Directories =
         await trio.sleep(_LOOK_SECONDS)
 
 
-async def _obstacles(admin: Admin, wanted: set[Place], moving: Movements) -> set[str]:
+async def warn_of_obstacles(
+    admin: Admin, wanted: Container[Place], moving: Movements, *, told: Iterable[str] = ()
+) -> set[str]:
+    """Print why some of these moves cannot finish, except for the reasons in `told`. Returns the reasons."""
+    found = await _obstacles(admin, wanted, moving)
+    for obstacle in sorted(found.difference(told)):
+        say(f"barnabas: warning: {obstacle}; repair that, or run `barnabas reassign cancel`", err=True)
+    return found
+
+
+async def _obstacles(admin: Admin, wanted: Container[Place], moving: Movements) -> set[str]:
     """Why some of these moves cannot finish."""
     moves = {place: each for place, each in moving.partitions.items() if place in wanted}
+    if not moves:
+        return set()
     live = {each.node.id for each in (await admin.describe_cluster()).brokers if not each.fenced}
     topics = await admin.describe_topics(sorted({topic for topic, _ in moves}))
     found: set[str] = set()

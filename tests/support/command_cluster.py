@@ -278,6 +278,7 @@ class CommandScenario:
         monkeypatch.setattr("barnabas.cli.transaction._now_ms", lambda: NOW_MS)
         monkeypatch.setattr("barnabas.cli.quorum._now_ms", lambda: NOW_MS)
         monkeypatch.setattr("barnabas.cli.doctor.examine.connect", _connect)
+        monkeypatch.setattr("barnabas.cli.doctor.examine.is_another_node", _is_another_node)
 
     def execute(self, line: str) -> list[str]:
         """What a line comes to."""
@@ -314,6 +315,10 @@ class CommandScenario:
         said = result.output.decode("utf-8", "backslashreplace")
         lines = [line or "~" for line in said.splitlines()] + [f"! {line}" for line in result.err.splitlines()]
         return [*lines, *([f"exit {result.code}"] if result.code else [])] or ["(nothing)"]
+
+
+async def _is_another_node(*_: object) -> bool:
+    return False
 
 
 async def _connect(host: str, port: int) -> None:

@@ -23,7 +23,7 @@ from barnabas.client.admin import (
 )
 from barnabas.client.errors import BrokerError, ClientError, NoBrokersAvailable
 from barnabas.client.groups.committed import OffsetAndMetadata
-from barnabas.client.metadata import NO_LEADER
+from barnabas.client.metadata import NO_LEADER, Node
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
 from barnabas.protocol.errors import ErrorCode
 from command_harness import FakeAdmin, Run, partition
@@ -34,6 +34,7 @@ class FakeCluster(FakeAdmin):
     """Topic t on three brokers, of which the third is fenced; group g lags more with every look."""
 
     end: int = 10
+    misplaced: tuple[int, ...] = ()
     groups_error: ClientError | None = None
     connected: list[tuple[str, int]] = field(default_factory=list)
 
@@ -76,7 +77,11 @@ def cluster(monkeypatch: pytest.MonkeyPatch) -> FakeCluster:
         if host == "two":
             raise ConnectionRefusedError(111, "Connection refused")
 
+    async def is_another_node(admin: FakeCluster, node: Node) -> bool:
+        return node.id in fake.misplaced
+
     monkeypatch.setattr("barnabas.cli.doctor.examine.connect", connect)
+    monkeypatch.setattr("barnabas.cli.doctor.examine.is_another_node", is_another_node)
     monkeypatch.setattr("barnabas.cli.doctor.examine._SETTLE_SECONDS", 0.0)
     monkeypatch.setattr("barnabas.cli.session.Admin", fake)
     return fake
@@ -201,3 +206,17 @@ def test_a_cluster_that_does_not_answer(run: Run, cluster: FakeCluster) -> None:
     cluster.broken = NoBrokersAvailable([("a:1", "refused")])
     result = run("doctor")
     assert (result.code, result.out, "is --bootstrap right?" in result.err) == (1, "", True)
+
+
+def test_an_address_that_leads_to_another_node(run: Run, cluster: FakeCluster) -> None:
+    cluster.misplaced = (1,)
+    assert (
+        "error   broker 1: its advertised address one:9092 leads to another node" in run("doctor", "--between", "0").out
+    )
+
+
+def test_a_broker_in_sync_that_is_not_listed_lacks_the_listener(run: Run, cluster: FakeCluster) -> None:
+    cluster.add("u", partition(1, 7), partition(1, 8, isr=[1]))
+    out = run("doctor", "--between", "0").out
+    assert "broker 7: is registered, but does not advertise the listener" in out
+    assert "broker 8: is not registered" in out
