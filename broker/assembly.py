@@ -53,6 +53,7 @@ from barnabas.broker.metadata_observer import follow_metadata
 from barnabas.broker.metadata_relay import MetadataLogReader, MetadataRelay
 from barnabas.broker.metrics import BrokerStatus
 from barnabas.broker.parts import BrokerParts
+from barnabas.broker.peer_addresses import PeerAddresses
 from barnabas.broker.peer_channels import PeerChannels
 from barnabas.broker.producer_ids import ProducerIds
 from barnabas.broker.replica_changes import ReplicaChanges
@@ -118,6 +119,7 @@ class Assembly:
         self.timers = Timers()
         self.background = EventLoopBackground(nursery, environment.threads, at_once=settings.int("background.threads"))
         self.cache = MetadataCache()
+        self._broker_address = PeerAddresses(self.cache, self._inter_broker_listener).of
         self.config_view = ConfigView(settings, self.broker_id, lambda: self.cache.image)
         self.metadata_loader = MetadataLoader(self.cache)
         self.quorum, self.follow_metadata = follow_metadata(
@@ -416,10 +418,6 @@ class Assembly:
             channel.leader_moved(None if leader is None else leader.epoch)
         if self._heartbeats is not None:
             self._heartbeats.leader_moved()
-
-    def _broker_address(self, broker_id: int) -> NodeAddress | None:
-        node = self.cache.view(self._inter_broker_listener).node(broker_id)
-        return None if node is None else NodeAddress(node.id, node.host, node.port)
 
     def _epoch_of(self, broker_id: int) -> int | None:
         registration = self.cache.image.cluster.broker(broker_id)

@@ -36,6 +36,11 @@ if TYPE_CHECKING:
 log = get_logger(__name__)
 
 _FIRST_VERSION_WITH_CORDONED: Final = 2
+_ADVICE: Final = {
+    ErrorCode.DUPLICATE_BROKER_REGISTRATION: "another broker has this node.id: give each its own. If that was this "
+    "broker's previous process, its session ends within broker.session.timeout.ms, and this one starts",
+    ErrorCode.UNSUPPORTED_VERSION: "this release lacks a feature of the cluster: see barnabas features describe",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,6 +112,7 @@ class LifecycleDriver:
         self._sleep = trio.CancelScope()
         self._attempt = trio.CancelScope()
         self._in_request = False
+        self._refusal = ErrorCode.NONE
         self._troubles: set[str] = set()
         """The reasons why the controller has not answered since its last answer. Each is logged once."""
 
@@ -263,6 +269,12 @@ class LifecycleDriver:
             self._troubles.add(reason)
             log.info("no answer from the controller", request=str(request), reason=reason)
 
+    def _log_refusal(self, error: ErrorCode) -> None:
+        if error not in (ErrorCode.NONE, self._refusal):
+            advice = _ADVICE.get(error, "the log of the active controller says why")
+            log.warning("registration refused", error=error.name, advice=advice)
+        self._refusal = error
+
     async def _carry_out(self, request: Register | Beat, nursery: trio.Nursery) -> None:
         connection = await self._connected(nursery)
         if isinstance(request, Register):
@@ -271,8 +283,7 @@ class LifecycleDriver:
             assert isinstance(answer, BrokerRegistrationResponse)
             error = ErrorCode.of(answer.error_code)
             self._check_controller(error)
-            if error is not ErrorCode.NONE:
-                log.info("registration refused", error=error.name)
+            self._log_refusal(error)
             self.core.handle_registration(error, answer.broker_epoch, trio.current_time())
         else:
             versions = connection.versions_of(ApiKey.BROKER_HEARTBEAT)

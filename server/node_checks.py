@@ -118,9 +118,12 @@ def _check_role(settings: Settings, role: Role) -> None:
 
 def check_listeners(settings: Settings, role: Role) -> None:
     """Raise SettingsError if the node lacks a listener that other nodes expect, or does not advertise it."""
-    names = [endpoint.name for endpoint in listeners(settings)]
     place = settings.place("listeners")
     controllers = controller_listener_names(settings)
+    if controllers and not settings.list("listeners"):  # the other role of this process may have them all
+        which = f"{'called' if role == 'controller' else 'besides'} {','.join(controllers)}"
+        raise SettingsError([f"{place}: listeners: the {role} role needs one {which} (controller.listener.names)"])
+    names = [endpoint.name for endpoint in listeners(settings)]
     if role == "broker":
         wanted = [inter_broker_listener(settings)]
         is_named = settings.optional_str("inter.broker.listener.name")

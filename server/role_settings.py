@@ -10,7 +10,7 @@ from typing import Literal
 
 from barnabas.metadata.topic_configs import MIN_INSYNC_REPLICAS
 from barnabas.server.endpoints import controller_listener_names
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings import Settings
 
 Role = Literal["broker", "controller"]
 
@@ -19,20 +19,7 @@ def parts_of(settings: Settings) -> dict[Role, Settings]:
     """The settings of each of the two nodes, the controller's first. Empty if the settings are for one role."""
     if {*settings.list("process.roles")} != {"broker", "controller"}:
         return {}
-    if settings.list("listeners") and controller_listener_names(settings):
-        _check_listeners_of_both(settings)
     return {"controller": _controller(settings), "broker": _broker(settings)}
-
-
-def _check_listeners_of_both(settings: Settings) -> None:
-    """Otherwise the role without a listener would report that `listeners` is empty."""
-    names = ",".join(controller_listener_names(settings))
-    for of_controller, lacks in (
-        (True, f"the controller role needs a listener called {names} (controller.listener.names)"),
-        (False, f"the broker role needs a listener besides {names} (controller.listener.names)"),
-    ):
-        if not _listeners(settings, "listeners", of_controller=of_controller):
-            raise SettingsError([f"{settings.place('listeners')}: listeners: {lacks}"])
 
 
 def _controller(settings: Settings) -> Settings:

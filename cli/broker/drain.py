@@ -149,7 +149,7 @@ def _check_others(load: ClusterLoad, broker: int) -> None:
         )
     here = set(held(load, broker))
     reasons = stranded(load.brokers.values(), load.partitions)
-    kept = sorted(place for place in reasons if place in here)
+    kept = [place for place in reasons if place in here]
     if kept:
         names = listed([name_of(place) for place in kept])
         raise CommandError(
