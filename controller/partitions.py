@@ -17,6 +17,7 @@ from barnabas.controller.topics import (
     place,
 )
 from barnabas.metadata.records import MetadataRecord
+from barnabas.metadata.topic_names import INTERNAL_TOPICS
 from barnabas.metadata.topics import Topic
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.create_partitions import CreatePartitionsRequest, CreatePartitionsResponse
@@ -56,6 +57,12 @@ def _create(state: ControllerState, wanted: _Wanted) -> Iterator[MetadataRecord]
     topic = state.image.topics.by_name(wanted.name)
     if topic is None:
         raise WireError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    if topic.name in INTERNAL_TOPICS:
+        raise WireError(
+            ErrorCode.INVALID_PARTITIONS,
+            f"The number of partitions of {topic.name} cannot change. It decides which partition has the state of each "
+            "group or transaction, so coordinators would no longer find it.",
+        )
     _check_count(topic, wanted)
     first = len(topic)
     replication_factor = planned_factor(topic.partitions[0])

@@ -22,6 +22,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.answers import Decision
 from barnabas.replicated.contact import CONTACT_SECONDS
 from barnabas.replicated.records import RecordCodec
+from barnabas.server.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.broker.partition import Partition
@@ -30,6 +31,8 @@ if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
     from barnabas.metadata.topics import Topic
     from barnabas.server.environment import Threads
+
+log = get_logger(__name__)
 
 _INT32: Final = 1 << 32
 
@@ -153,6 +156,14 @@ class Coordinators(Generic[M]):
             self._topic_id = topic.id
             self._num_partitions = len(topic.partitions)
             self._hosted.clear()  # the shards of a deleted topic were closed with its replicas
+            if self._num_partitions != self.kind.num_partitions:
+                log.warning(
+                    "an internal topic keeps its number of partitions",
+                    topic=topic.name,
+                    partitions=self._num_partitions,
+                    configured=self.kind.num_partitions,
+                    advice="this broker's setting for the number counts only when the topic is created",
+                )
 
     def _host(self, topic: Topic, index: int) -> None:
         partition = self._replicas.by_id.get(topic.id, {}).get(index)

@@ -23,6 +23,7 @@ def check(seen: Examination) -> Iterator[Finding]:
     brokers = len(seen.snapshot.cluster.brokers)
     yield from _single_replicas(seen, brokers)
     yield from _internal_topics(seen, brokers)
+    yield from _internal_cleanup(seen)
     yield from _min_isr(seen)
     yield from _unclean(seen)
     yield from _defaults(seen, brokers)
@@ -66,6 +67,22 @@ def _internal_topics(seen: Examination, brokers: int) -> Iterator[Finding]:
             f"{wanted}`, then `barnabas reassign execute` it; a new cluster has more with "
             "offsets.topic.replication.factor and transaction.state.log.replication.factor",
         )
+
+
+def _internal_cleanup(seen: Examination) -> Iterator[Finding]:
+    for name in ("__consumer_offsets", "__transaction_state"):
+        policy = seen.topic_configs.get(name, {}).get("cleanup.policy")
+        if policy is not None and policy.strip() != "compact":
+            yield Finding(
+                Severity.WARNING,
+                "internal-topic-cleanup",
+                f"topic {name}",
+                f"cleanup.policy is {policy or 'empty'}",
+                "retention deletes offsets and transactions that are still in use"
+                if "delete" in policy
+                else "it grows for ever, and coordinators take longer and longer to load it",
+                f"`barnabas topic alter {name} --config cleanup.policy=compact`",
+            )
 
 
 def _min_isr(seen: Examination) -> Iterator[Finding]:

@@ -146,6 +146,8 @@ class Operator:
                 self.until(leader=None, isr=set())
                 yield
         elif name == MOVING:
+            # An earlier state may have restarted the preferred leader of __consumer_offsets.
+            eventually(lambda: not self.run("cluster elect-leaders").returncode)
             with self.topic(1, 2):
                 self.must(f"reassign execute {self.plan(1, 3)} --throttle 1kB")
                 try:

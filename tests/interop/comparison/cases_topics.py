@@ -270,9 +270,15 @@ def internal_topics(talk: Talk, version: int) -> None:
         talk.wait_for_topic(name)
         talk.ask(metadata(name), 12, blur=() if name == by_hand else ("partitions",))
         talk.ask(produce(9, Topic(name, bytes(16)), batch(b"v")), 9)
-        talk.ask(grow((name, 2, None), validate_only=True), 3)
     talk.ask(by_names(by_hand), 5)
     talk.wait_for_topic(by_hand, gone=True)
+
+
+@case(NEWEST, difference="Partitions of internal topics")
+def an_internal_topic_grows(talk: Talk, version: int) -> None:
+    create(talk, version, creatable("__consumer_offsets", assignment={0: [1]}))
+    talk.wait_for_topic("__consumer_offsets")
+    talk.ask(grow(("__consumer_offsets", 60, None), validate_only=True), 3)
 
 
 @case(2, NEWEST)

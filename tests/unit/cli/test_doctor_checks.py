@@ -360,3 +360,10 @@ def test_salts_that_reveal_passwords() -> None:
     found = [*security.check(seen(broker_configs=configs))]
     assert told(found) == [("warning", "revealing-salt", "user a"), ("note", "old-salt", "user b")]
     assert "set the password again" in found[0].advice
+
+
+@pytest.mark.parametrize(("policy", "count"), [("compact", 0), ("delete", 1), ("compact,delete", 1), ("", 1)])
+def test_internal_topics_are_only_compacted(policy: str, count: int) -> None:
+    internal = topic("__consumer_offsets", partition(1, 2, 3), internal=True)
+    found = settings.check(seen(internal, HEALTHY, configs={"cleanup.policy": policy}))
+    assert [each.check for each in found] == ["internal-topic-cleanup"] * count

@@ -328,6 +328,13 @@ def test_growth_that_is_refused(
     assert len(cluster.topic("t")) == 2
 
 
+@pytest.mark.parametrize("name", ["__consumer_offsets", "__transaction_state"])
+def test_a_coordinators_topic_does_not_grow(cluster: ControllerHarness, name: str) -> None:
+    cluster.create(name, [1])
+    assert grow(cluster, name, 4)[0] == ErrorCode.INVALID_PARTITIONS
+    assert len(cluster.topic(name)) == 1
+
+
 def test_growth_of_unknown_and_doubled_topics_is_refused(cluster: ControllerHarness) -> None:
     assert grow(cluster, "t", 4)[0] == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     cluster.create("t", [1])
