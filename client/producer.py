@@ -384,6 +384,4 @@ class Producer(TrioClient, Generic[K, V]):
             self._open = False
             self._sender.fail_all("the producer was closed before the record was acknowledged")
             if lost := self._batcher.lost_records - before:
-                _log.warning(
-                    "%d records were not acknowledged when the producer closed: %s", lost, self._batcher.last_loss
-                )
+                _log.warning("the producer closed with unacknowledged records (%d): %s", lost, self._batcher.last_loss)

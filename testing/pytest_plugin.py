@@ -48,6 +48,8 @@ sys.meta_path.insert(0, _CompiledBefore)
 
 _ARGUMENTS = ("topics", "brokers", "secure", "settings", "kafka_version")
 _SESSION_FIXTURES = ("barnabas_embedded", "barnabas_secure", "barnabas_cluster")
+_RUNNING: pytest.StashKey[Kafka] = pytest.StashKey()
+"""A project may have a fixture of its own that is called `barnabas`, so the name does not identify the cluster."""
 _MARKER = (
     "barnabas(topics=None, brokers=1, secure=False, settings=None, kafka_version=None): the cluster that the fixture"
     " `barnabas` gives to this test"
@@ -78,7 +80,7 @@ def _warn(config: pytest.Config, text: str, test: str | None = None) -> None:
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """Show what the nodes did when a test fails. In-process nodes log to the same place as the test."""
     report = yield
-    running: Kafka | None = getattr(item, "funcargs", {}).get("barnabas")
+    running = item.stash.get(_RUNNING, None)
     if report.when == "call" and report.failed and running is not None and running.cluster is not None:
         report.sections.append(("barnabas", running.cluster.report()))
     return report
@@ -96,6 +98,7 @@ def _barnabas_clusters(pytestconfig: pytest.Config) -> Iterator[SharedClusters]:
 def barnabas(request: pytest.FixtureRequest, _barnabas_clusters: SharedClusters) -> Iterator[Kafka]:
     """A cluster with nothing left over from other tests. The `barnabas` marker supplies its arguments."""
     with _barnabas_clusters.fresh(**_arguments(request.node.iter_markers("barnabas"))) as running:
+        request.node.stash[_RUNNING] = running
         yield running
 
 

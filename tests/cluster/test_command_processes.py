@@ -73,8 +73,9 @@ def test_produce_sends_each_line_when_it_comes_and_ends_with_ctrl_c(barnabas: Co
         stream(writer.stdin).flush()
         assert barnabas("consume", "typed", "--follow", "--max-records", "1") == "one\n"
         writer.send_signal(signal.SIGINT)
-        assert writer.communicate(timeout=SECONDS) == (b"", b"")
-        assert writer.returncode == 130
+        out, warned = writer.communicate(timeout=SECONDS)
+        assert (out, writer.returncode) == (b"", 130)
+        assert not warned or b"unacknowledged" in warned  # a consumer may get the record before its producer hears
 
 
 def test_a_command_that_fails_says_so_in_a_line_and_its_exit_code(barnabas: CommandLine) -> None:
