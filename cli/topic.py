@@ -16,8 +16,7 @@ from barnabas.cli.options import AsJson, noun, parse_assignment, parse_changes, 
 from barnabas.cli.output import Done, show_outcomes
 from barnabas.cli.session import with_admin
 from barnabas.cli.topic_view import add_moves, fetch_topics, show_descriptions, show_list
-from barnabas.client.admin import TOPIC, Admin, CreatedTopic, NewTopic
-from barnabas.client.admin import TopicDescription
+from barnabas.client.admin import TOPIC, Admin, CreatedTopic, NewTopic, TopicDescription
 from barnabas.client.errors import BrokerError
 from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode

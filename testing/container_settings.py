@@ -60,7 +60,7 @@ def container_settings(
     for name, path, variable in password_files(texts):
         given[name] = _password(variable, on_this_machine(path, volumes))
     pairs = given.get("listener.security.protocol.map", "").split(",")
-    protocols = dict(pair.strip().partition(":")[::2] for pair in pairs)
+    protocols = {name: kind for name, _, kind in (pair.strip().partition(":") for pair in pairs)}
     of_both = {name: value for name, value in given.items() if not name.startswith(_INSIDE) and name not in _PATHS}
     has_logins = protocols.get(listener, protocol).upper().startswith("SASL")
     of_broker = {

@@ -37,7 +37,7 @@ _WIDTHS: Final[Mapping[str, int]] = {
 
 async def describe(found: Namespace, admin: Admin, group: GroupDescription) -> None:
     """Print the table that the options ask for."""
-    hidden = set[str]() if found.verbose else set(_VERBOSE)
+    hidden = set[str](() if found.verbose else _VERBOSE)
     if not any(member.instance_id for member in group.members):
         hidden.add("GROUP-INSTANCE-ID")
 

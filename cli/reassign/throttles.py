@@ -60,7 +60,8 @@ async def _set_rates(admin: Admin, rate: str | None, chosen: Container[int] | No
     Apache Kafka cannot change the settings of a broker that is down. That must not stop a repair.
     """
     brokers = [each.node.id for each in (await admin.describe_cluster()).brokers]
-    changes = {str(broker): dict.fromkeys(RATES, rate) for broker in brokers if chosen is None or broker in chosen}
+    rates: dict[str, str | None] = dict.fromkeys(RATES, rate)
+    changes = {str(broker): rates for broker in brokers if chosen is None or broker in chosen}
     for broker, error in (await admin.alter_configs(BROKER, changes)).items():
         if error is not None and error.code == ErrorCode.BROKER_NOT_AVAILABLE:
             then = "; run `barnabas reassign verify` when it is back" if rate is None else ""

@@ -163,7 +163,7 @@ def setting_text(value: Any, name: str) -> str:
         return str(value // timedelta(milliseconds=1))
     if isinstance(value, int | float):
         return str(int(value)) if isinstance(value, int) or value.is_integer() else str(value)
-    if is_collection(value) and not isinstance(value, Mapping):
+    if is_collection(value) and not isinstance(value, Mapping | timedelta):
         return ",".join(setting_text(each, name) for each in value)
     raise wrong(value, name, "a string, a number, a bool or a list")
 

@@ -58,9 +58,10 @@ def whole(lowest: int = -(1 << 31), highest: int = (1 << 31) - 1) -> Rule:
         is_whole = isinstance(value, int | Integral) or (isinstance(value, float) and value.is_integer())
         if not is_whole or isinstance(value, bool):
             raise wrong(value, name, "a whole number")
-        if not lowest <= value <= highest:
-            raise wrong(value, name, f"at least {lowest}" if value < lowest else f"at most {highest}")
-        return int(value)
+        number = int(value)
+        if not lowest <= number <= highest:
+            raise wrong(value, name, f"at least {lowest}" if number < lowest else f"at most {highest}")
+        return number
 
     return rule
 

@@ -130,5 +130,6 @@ def _as_typed(value: Any, type: AvroType) -> Any:
             name: each if (inner := type.inner or types.get(name)) is None else _as_typed(each, inner)
             for name, each in value.items()
         }
-    is_whole = isinstance(value, int) and not isinstance(value, bool) and abs(value) <= 2**53
-    return float(value) if is_whole and type.kind in ("float", "double") else value
+    if type.kind in ("float", "double") and isinstance(value, int) and not isinstance(value, bool):
+        return float(value) if abs(value) <= 2**53 else value
+    return value

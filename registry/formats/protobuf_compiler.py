@@ -46,6 +46,7 @@ def compile_file(text: str, references: Mapping[str, str]) -> Compiled:
     texts = {name: corrected(each) for name, each in {**references, ROOT: text}.items()}
     undefined: list[Undefined] = []
     missing: list[str] = []
+    told = ""
     for _ in range(_MOST_ATTEMPTS):
         with TemporaryDirectory(prefix="barnabas-") as directory, TemporaryFile() as errors:
             _write(directory, _built_in_texts(texts) | texts)

@@ -163,9 +163,8 @@ class Topics(Each):
 class Shown:
     """The answer has only the entries that the sender may describe. `groups/topics/name` names each group's topics."""
 
-    covers: Final = ()
-
     def __init__(self, resource: AclResource, path: str, *, unless: AclOperation | None = None) -> None:
+        self.covers: Final = ()
         self._resource: Final = resource
         *self._outer, self._list, self._name = path.split("/")
         self._unless: Final = None if unless is None else on_cluster(unless)
