@@ -354,6 +354,11 @@ class Partition:
             waiting.popleft()
         waiting.append(part)
 
+    @property
+    def holds_acknowledgements(self) -> bool:
+        """Whether acknowledgements wait for `release_acknowledgements`."""
+        return self._held is not None
+
     def hold_acknowledgements(self) -> None:
         """Acknowledge no new record until `release_acknowledgements` is called."""
         self._held = self._held or []

@@ -19,6 +19,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from barnabas.broker.first_records import LONGEST_HOLD
 from barnabas.broker.leader_hints import LeaderHints
 from barnabas.broker.partition import ACKS_ALL
 from barnabas.broker.parts import BrokerParts
@@ -292,7 +293,9 @@ class ProduceHandler:
         for partition, part in parts:
             partition.await_acknowledgement(part, acks)
         if not pending.done:
-            self._manager.wait_for_acknowledgement(pending, max(request.body.timeout_ms, 0) / 1000)
+            # The wait after a partition's first record must not end in a timeout, or the producer would send it again.
+            shortest = 2 * LONGEST_HOLD if any(partition.holds_acknowledgements for partition, _ in parts) else 0
+            self._manager.wait_for_acknowledgement(pending, max(request.body.timeout_ms / 1000, shortest))
 
     def _reply(self, request: Request[ProduceRequest], response: ProduceResponse) -> None:
         """Send the answer. With acks=0 there is none, but after an error the connection closes, so that the producer

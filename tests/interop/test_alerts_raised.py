@@ -275,8 +275,10 @@ def test_a_damaged_log(node: Node) -> None:
 
 
 def test_a_disk_that_fills_up_and_fails(node: Node) -> None:
-    node.create("everywhere", partitions=10)
-    assert list(node.disk.glob("data/everywhere-*"))
+    node.create("moved")
+    move = ["disk", "move", "moved", "--broker", "1", "--to", f"{node.disk}/data", "--bootstrap", node.address]
+    subprocess.run([*COMMAND, *move], check=True, capture_output=True)  # new logs go to the larger disk
+    eventually(lambda: (node.disk / "data" / "moved-0").exists())
     with node.prometheus.raises("BarnabasDiskFillsUp"):
         (node.disk / "others").write_bytes(bytes(DISK_BYTES * 85 // 100))
     with node.prometheus.raises("BarnabasDiskFails"):
