@@ -32,7 +32,7 @@ simulate: $(VENV)/installed-dev
 simulate-clients: $(VENV)/installed-dev
 	PYTHONPATH=tests/support $(BIN)/python -m tests.simulation.client_conversation $(or $(FIRST),1) $(or $(SEEDS),50)
 
-# Checks that the simulation finds every deliberate bug. It takes about ten minutes, and longer once seeds are stale.
+# Checks that the simulation finds every deliberate bug. It takes about a quarter of an hour, and longer once seeds are stale.
 # `python -m tests.simulation.mutants WORD` prints a new seed for each bug with that word in its name.
 mutants: $(VENV)/installed-dev
 	BARNABAS_MUTANTS=1 $(BIN)/python -m pytest -q tests/simulation/test_mutants.py

@@ -59,7 +59,7 @@ def _as_after_a_clean_stop(original: Callable[..., Any], *args: Any, clean: bool
 
 
 def _wait_for_all_commits(original: Callable[..., Any], *args: Any) -> Any:
-    return replace(original(*args), is_committed=False)
+    return replace(original(*args), is_committed=False, waits=True)
 
 
 def _keep_passwords(users: UsersImage, record: Any) -> UsersImage:
