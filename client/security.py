@@ -6,10 +6,11 @@ Each is a PEM file, a JKS or PKCS12 store of Java, or PEM text itself.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Final, Literal, TypedDict, get_args
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Final, Literal, get_args
 
 from barnabas.client.errors import ConfigurationError
+from barnabas.client.tls.settings import TlsMistake, TlsSettings
 from barnabas.protocol.dataclass import dataclass
 
 if TYPE_CHECKING:
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 SecurityProtocol = Literal["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]
 
 
-class SecuritySettings(TypedDict, total=False):
+class SecuritySettings(TlsSettings, total=False):
     """TLS and SASL settings, which every client takes.
 
     security_protocol: PLAINTEXT, SSL (encrypted), SASL_SSL (encrypted, with a login) or SASL_PLAINTEXT.
@@ -48,15 +49,6 @@ class SecuritySettings(TypedDict, total=False):
 
     security_protocol: SecurityProtocol
     ssl_context: ssl.SSLContext | None
-    ssl_cafile: str | None
-    ssl_ca_password: str | None
-    ssl_certfile: str | None
-    ssl_keyfile: str | None
-    ssl_key_password: str | None
-    ssl_keystore_password: str | None
-    ssl_check_hostname: bool
-    ssl_enabled_protocols: str | Sequence[str] | None
-    ssl_cipher_suites: str | Sequence[str] | None
     sasl_mechanism: str
     sasl_username: str | None
     sasl_password: str | None
@@ -116,7 +108,6 @@ def _check_use(settings: SecuritySettings, prefix: str, used: bool, protocols: s
 
 def _context(settings: SecuritySettings) -> ssl.SSLContext:
     from barnabas.client.tls.contexts import client_context
-    from barnabas.client.tls.settings import TlsMistake
 
     context = settings.get("ssl_context")
     if context is not None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import base64
 import json
 import random
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, Final, TypedDict, TypeVar, Unpack, cast
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack, cast
 from urllib.parse import quote, unquote, urlencode, urlsplit
 
 import trio
@@ -15,6 +15,7 @@ from barnabas.client.errors import AuthenticationFailed, ConfigurationError, NoR
 from barnabas.client.retries import retry_pause
 from barnabas.client.schemas.http import exchange
 from barnabas.client.security import security_of
+from barnabas.client.tls.settings import TlsSettings
 from barnabas.client.wrong_loop import check_trio
 from barnabas.net.addresses import host_port_text
 from barnabas.net.transport import Network, TcpNetwork, TlsError, Transport
@@ -32,19 +33,10 @@ _ANSWER_SECONDS: Final = 10.0
 """Seconds until a read is retried, at the next address if there are several. Writes get the full timeout."""
 
 
-class RegistryTls(TypedDict, total=False):
+class RegistryTls(TlsSettings, total=False):
     """TLS settings for an https:// address. They mean the same as in `SecuritySettings`."""
 
     ssl_context: ssl.SSLContext | None
-    ssl_cafile: str | None
-    ssl_ca_password: str | None
-    ssl_certfile: str | None
-    ssl_keyfile: str | None
-    ssl_key_password: str | None
-    ssl_keystore_password: str | None
-    ssl_check_hostname: bool
-    ssl_enabled_protocols: str | Sequence[str] | None
-    ssl_cipher_suites: str | Sequence[str] | None
 
 
 class Asking:
