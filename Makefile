@@ -55,7 +55,7 @@ lint: $(VENV)/installed-dev
 
 check: test lint interop
 
-# Measures Barnabas, and Apache Kafka if Java is installed. ONLY="NAME ..." picks benchmarks; see docs/performance.md.
+# Measures Barnabas, and Apache Kafka if Java is installed. ONLY="NAME ..." picks benchmarks; see docs/reference/performance.md.
 bench: $(VENV)/installed-dev
 	$(COMPILE)
 	$(BIN)/python -m bench $(if $(ONLY),--only $(ONLY)) $(if $(SECONDS),--seconds $(SECONDS)) $(if $(JSON),--json $(JSON))

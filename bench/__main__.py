@@ -83,7 +83,7 @@ def table(results: dict[str, Results]) -> str:
 
 
 def markdown(results: dict[str, Results]) -> str:
-    """For docs/performance.md."""
+    """For docs/reference/performance.md."""
     head, *lines = ("| " + " | ".join(line) + " |" for line in rows(results))
     rule = "|---|" + "---:|" * (head.count("|") - 2)
     return "\n".join([head, rule, *lines])

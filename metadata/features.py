@@ -70,7 +70,7 @@ class FeaturesImage:
 
     @property
     def is_upgraded(self) -> bool:
-        """Whether all nodes can read the records that are new in this release (docs/formats.md).
+        """Whether all nodes can read the records that are new in this release (docs/internals/formats.md).
 
         Until an operator finalises the upgrade, nodes of the previous release may join or come back.
         """

@@ -83,7 +83,8 @@ def _permissions(seen: Examination) -> Iterator[Finding]:
             named_brokers(without),
             "no authorizer here, though others have one" if some else "no authorizer checks who may do what",
             "everybody who can connect may read, write and delete everything",
-            "set authorizer.class.name and super.users on all nodes, and use `barnabas acl allow` (docs/security.md)",
+            "set authorizer.class.name and super.users on all nodes, and use `barnabas acl allow` "
+            "(docs/operate/security.md)",
         )
 
 

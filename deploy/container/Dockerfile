@@ -1,4 +1,4 @@
-# A replacement for Apache Kafka's image. It runs a broker, a controller, or both. See docs/containers.md.
+# A replacement for Apache Kafka's image. It runs a broker, a controller, or both. See docs/operate/containers.md.
 # From the root of a checkout: docker build -f deploy/container/Dockerfile -t barnabas .
 
 ARG BASE=debian:trixie-slim

@@ -16,7 +16,7 @@ controllers:
   # 1, 3 or 5. It cannot be changed later.
   replicas: 3
   # Whether a controller formats a new disk. Set this to false after the first start, because a controller that has
-  # lost its disk must not vote (docs/operations.md).
+  # lost its disk must not vote (docs/operate/operations.md).
   formatNewDisks: true
   settings: {}
   storage:

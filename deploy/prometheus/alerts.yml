@@ -1,4 +1,4 @@
-# Alerts for a Barnabas cluster. docs/alerts.md says what each one means, and what to do.
+# Alerts for a Barnabas cluster. docs/operate/alerts.md says what each one means, and what to do.
 #
 #   rule_files: [alerts.yml]
 #

@@ -19,7 +19,7 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
 
 @pytest.fixture(scope="session", autouse=True)
 def _quick_starts() -> Iterator[None]:
-    """Clusters begin with a process that has imported everything. docs/testing.md shows them without that."""
+    """Clusters begin with a process that has imported everything. The manual's recipes run without that."""
 
     def spawn(layout: Layout, owner: str) -> Process:
         command = dev_command(layout, restart=False, owner=owner)

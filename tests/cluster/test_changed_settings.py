@@ -20,7 +20,7 @@ from waiting import eventually
 
 pytestmark = pytest.mark.cluster
 
-DOCS = "\n".join(page.read_text() for page in sorted((Path(__file__).parents[2] / "docs").glob("*.md")))
+DOCS = "\n".join(page.read_text() for page in sorted((Path(__file__).parents[2] / "docs").rglob("*.md")))
 NAMED = set(re.findall(r"`([a-z][a-z0-9]*(?:\.[a-z0-9]+)+)(?:=[^`]*)?`", DOCS))
 OF_KAFKA = (Path(__file__).parent / "kafka_dynamic_settings.txt").read_text().split()
 """`DynamicBrokerConfig.ALL_DYNAMIC_CONFIGS` of Apache Kafka 4.4.0."""

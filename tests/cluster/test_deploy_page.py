@@ -1,4 +1,4 @@
-"""docs/deploy.md: its files and commands start a cluster, which is restarted node by node while a client works.
+"""docs/operate/deploy.md: its files and commands start a cluster, which is restarted node by node while a client works.
 
 Only what a machine has once is replaced: the hosts are addresses of this one, and ports and directories are free ones.
 """

@@ -199,5 +199,5 @@ def test_every_program_reads_its_command_config(program: str, tmp_path: Path, mo
 def test_the_others_are_refused_and_documented(program: str, option: str) -> None:
     done = run_here(program, option, "x", program=main)
     assert (done.returncode, done.stdout, f"{option} is not supported; " in done.stderr) == (2, "", True)
-    guide = (Path(__file__).parents[2] / "docs" / "containers.md").read_text(encoding="utf-8")
+    guide = (Path(__file__).parents[2] / "docs" / "operate" / "containers.md").read_text(encoding="utf-8")
     assert any(f"`{program}`" in row and f"`{option}`" in row for row in guide.splitlines())

@@ -1,4 +1,4 @@
-"""docs/operations.md: a controller that has lost its disk gets its vote back while the others go on."""
+"""docs/operate/operations.md: a controller that has lost its disk gets its vote back while the others go on."""
 
 from __future__ import annotations
 

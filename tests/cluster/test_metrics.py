@@ -1,4 +1,4 @@
-"""`/metrics` and `/health/ready` of each role: what is there, that it moves, and that docs/metrics.md tells it."""
+"""`/metrics` and `/health/ready` of each role: what is there, that it moves, and that the manual lists it."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from waiting import eventually
 
 pytestmark = pytest.mark.cluster
 
-PAGE = Path(__file__).parents[2] / "docs" / "metrics.md"
+PAGE = Path(__file__).parents[2] / "docs" / "reference" / "metrics.md"
 HEAD = "| metric | type | nodes | what it says |\n|---|---|---|---|\n"
 
 
@@ -142,7 +142,7 @@ def test_the_documentation_tells_all_of_them(running: Cluster, request: pytest.F
     if request.config.getoption("--rewrite"):
         PAGE.write_text(before.rstrip("\n") + "\n\n" + table, encoding="utf-8")
     else:
-        assert head + old == table, "docs/metrics.md is stale: run this test with --rewrite"
+        assert head + old == table, "docs/reference/metrics.md is stale: run this test with --rewrite"
 
 
 def _row(told: list[tuple[str, Metric]]) -> str:

@@ -19,7 +19,7 @@ from command_harness import run_here
 
 pytestmark = pytest.mark.cluster
 
-GUIDE = (Path(__file__).parents[2] / "docs" / "command-line.md").read_text(encoding="utf-8")
+GUIDE = (Path(__file__).parents[2] / "docs" / "applications" / "commands.md").read_text(encoding="utf-8")
 NOON = 1_769_860_800_000
 """2026-01-31T12:00:00 in UTC."""
 

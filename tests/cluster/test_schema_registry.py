@@ -94,7 +94,7 @@ def test_our_blocking_clients_write_and_read_dataclasses(barnabas: Kafka) -> Non
 
 
 def test_the_pages_examples_work(barnabas: Kafka, capsys: pytest.CaptureFixture[str]) -> None:
-    page = (Path(__file__).parents[2] / "docs" / "schema-registry.md").read_text()
+    page = (Path(__file__).parents[2] / "docs" / "applications" / "schema-registry.md").read_text()
     program, dead_letters, _ = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     for name, address in {"BOOTSTRAP": barnabas.bootstrap, "REGISTRY": barnabas.schema_registry}.items():
         program = re.sub(f'^{name} = ".*"', f'{name} = "{address}"', program, flags=re.MULTILINE)

@@ -1,4 +1,4 @@
-"""docs/security.md: its commands make a secure cluster of three nodes, and only clients with a password are let in."""
+"""docs/operate/security.md: its commands make a secure cluster of three nodes, which asks clients for a password."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from waiting import eventually
 pytestmark = pytest.mark.cluster
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = (ROOT / "docs" / "security.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "operate" / "security.md").read_text(encoding="utf-8")
 SCRIPTS = re.findall(r"^```sh\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE)
 OFFSETS = (0, 3, 6)
 """Each node has three ports."""

@@ -1,4 +1,4 @@
-"""docs/testing.md: its recipes are whole projects, and pass as they stand."""
+"""docs/applications/testing.md: its recipes are whole projects, and pass as they stand."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from dev_harness import SECONDS
 
 pytestmark = pytest.mark.cluster
 
-PAGE = (Path(__file__).resolve().parents[2] / "docs" / "testing.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).resolve().parents[2] / "docs" / "applications" / "testing.md").read_text(encoding="utf-8")
 RECIPES = dict(re.findall(r"`([^`\s]+)`[^`\n]*:\n\n```\w+\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE))
 PYTEST_RECIPES = {"test_orders.py": 2, "test_greetings.py": 1, "test_shop.py": 1}
 """How many tests each has."""

@@ -1,8 +1,8 @@
-"""A cluster on hosts of its own, as docs/deploy.md sets it up, and clients at work while hosts and the network fail.
+"""A cluster on several hosts (docs/operate/deploy.md), and clients at work while hosts and the network fail.
 
 Three hosts run `server.properties`, and one `broker.properties`. librdkafka and Barnabas' own client have a host each.
 In every test no call of a client fails, and each acknowledged record is in the log once and in order. `make hosts`
-prints the longest pauses, which docs/reliability.md lists.
+prints the longest pauses, which docs/operate/reliability.md lists.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""docs/deploy.md carried out on one machine: its files, its commands, and nodes as systemd runs them."""
+"""docs/operate/deploy.md carried out on one machine: its files, its commands, and nodes as systemd runs them."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from dev_harness import COMMAND, SECONDS, Lines
 from waiting import eventually
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = (ROOT / "docs" / "deploy.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "operate" / "deploy.md").read_text(encoding="utf-8")
 UNIT = (ROOT / "deploy" / "systemd" / "barnabas@.service").read_text(encoding="utf-8")
 FILES = {
     roles: text

@@ -1,4 +1,4 @@
-"""Writes docs/files.md from the first line of each module's docstring: `python tests/support/file_map.py`."""
+"""Writes docs/internals/files.md from the first line of each module's docstring: `python tests/support/file_map.py`."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "files.md"
+PAGE = ROOT / "docs" / "internals" / "files.md"
 FOLDERS = ["protocol", "net", "storage", "raft", "metadata", "client", "replicated", "server"]
 FOLDERS += ["controller", "broker", "registry", "cli", "testing"]
 HEAD = """# File map

@@ -11,7 +11,7 @@ import trio
 
 from barnabas.client import Admin, BrokerError, Consumer, NewTopic, Producer
 
-GUIDE = Path(__file__).resolve().parents[2] / "docs" / "client.md"
+GUIDE = Path(__file__).resolve().parents[2] / "docs" / "applications" / "client.md"
 EXAMPLES = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
 GIVEN = EXAMPLES[:2]
 """They write what the others read."""

@@ -87,7 +87,7 @@ def names() -> list[str]:
 
 
 def test_each_alert_is_explained() -> None:
-    page = (ROOT / "docs" / "alerts.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "operate" / "alerts.md").read_text(encoding="utf-8")
     assert sorted(re.findall(r"^### (\w+)$", page, re.MULTILINE)) == sorted(names()) == sorted(RAISED)
 
 
@@ -97,7 +97,7 @@ def test_real_faults_raise_each_alert() -> None:
 
 
 def test_each_metric_of_rules_and_dashboards_exists() -> None:
-    page = (ROOT / "docs" / "metrics.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "reference" / "metrics.md").read_text(encoding="utf-8")
     queries = "\n".join(
         [*re.findall(r"expr: (.*?)\n +(?:for|labels):", RULES.read_text(encoding="utf-8"), re.DOTALL), *queried()]
     )

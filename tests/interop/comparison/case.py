@@ -20,8 +20,8 @@ SAID_AT_THE_END = "said at the end"
 class Case:
     """`say` at one version. Its answers must be those of Apache Kafka, or differ for a reason.
 
-    `difference` is a heading of docs/differences.md: the answers must differ then, so that no line there outlives
-    what it tells of.
+    `difference` is a heading of docs/reference/differences.md: the answers must differ then, so that no line there
+    outlives what it tells of.
     """
 
     name: str

@@ -15,7 +15,7 @@ from comparison.answers import without_additions
 from comparison.case import SAID_AT_THE_END, Case
 from comparison.talk import Side, Talk
 
-DIFFERENCES: Final = Path(__file__).resolve().parents[3] / "docs" / "differences.md"
+DIFFERENCES: Final = Path(__file__).resolve().parents[3] / "docs" / "reference" / "differences.md"
 TRIES: Final = 3
 """Apache Kafka answers some requests before others have taken effect, by chance and by load. Then answers differ, or a
 case cannot prepare what it asks about. What happens once is said at the end of the tests; it counts if it is so each

@@ -1,6 +1,4 @@
-"""docs/command-line.md: every command is there. Every example, there and in the pages for operators, is one that the
-command line understands.
-"""
+"""The manual has an example of every command, and the command line understands every example."""
 
 from __future__ import annotations
 
@@ -17,8 +15,10 @@ from barnabas.cli.main import app
 from command_harness import Run
 
 DOCS = Path(__file__).parents[3] / "docs"
-PAGE = (DOCS / "command-line.md").read_text(encoding="utf-8")
-FOR_OPERATORS = [(DOCS / name).read_text(encoding="utf-8") for name in ("deploy.md", "operations.md")]
+ON_COMMANDS = ["start/command-line", "start/local-cluster", "applications/commands", "operate/nodes", "operate/health"]
+ON_COMMANDS += ["operate/administer", "operate/partitions", "operate/capacity", "operate/inspect-files"]
+PAGE = "\n".join((DOCS / f"{name}.md").read_text(encoding="utf-8") for name in ON_COMMANDS)
+FOR_OPERATORS = [(DOCS / "operate" / name).read_text(encoding="utf-8") for name in ("deploy.md", "operations.md")]
 LINKS = re.findall(r"\]\(#([a-z-]+)\)", PAGE)
 OPTION = re.compile(r"`(--[a-z-]+)")
 

@@ -1,4 +1,4 @@
-"""Released metadata records keep their types and the places of their fields (docs/formats.md)."""
+"""Released metadata records keep their types and the places of their fields (docs/internals/formats.md)."""
 
 from __future__ import annotations
 
