@@ -17,10 +17,10 @@ from confluent_kafka import Consumer, Producer
 
 from barnabas.client import Cluster
 from barnabas.client import Consumer as TrioConsumer
-from barnabas.client.connection import ClientConnection
+from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
-from barnabas.client.groups.membership import GroupProtocol
 from barnabas.client.metadata import Node
+from barnabas.client.network.connection import ClientConnection
 from barnabas.protocol.messages.consumer_group_heartbeat import (
     ConsumerGroupHeartbeatRequest,
     ConsumerGroupHeartbeatResponse,

@@ -16,7 +16,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from barnabas.controller.brokers import fence
+from barnabas.controller.brokers.registration import fence
 from barnabas.controller.config import ControllerConfig
 from barnabas.controller.controller import Controller
 from barnabas.metadata.image import MetadataImage
@@ -31,7 +31,7 @@ from barnabas.metadata.records import (
 from barnabas.raft.checkpoint import decode_checkpoint, encode_checkpoint
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.voters import VoterSet
-from barnabas.server.image_snapshots import read_image
+from barnabas.server.quorum.image_snapshots import read_image
 
 BROKERS = 20
 PARTITIONS_A_TOPIC = 100

@@ -1,5 +1,5 @@
-"""The broker: partitions and their replication, fetch sessions, request handlers, the process.
+"""The broker: it leads and follows partitions, coordinates groups and transactions, and answers clients.
 
-Imports `server`, `client.connection`, `storage`, `raft` and `metadata`. Only `cli` and `testing` import this package,
-to start a broker.
+`process` runs a broker, `assembly` puts its rooms together, and `broker` starts and stops them. Requests enter in
+`handlers`. The broker may use `server` and everything below it, but never `controller`.
 """

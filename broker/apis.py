@@ -6,13 +6,13 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.client_metrics.service import ClientMetrics
-from barnabas.broker.handlers import fetch, find_coordinator, list_offsets, metadata, produce  # noqa: F401 - needed soon
-from barnabas.broker.metadata_cache import MetadataCache
+from barnabas.broker.handlers.records import fetch, list_offsets, produce  # noqa: F401 - needed soon
+from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.parts import BrokerParts
 from barnabas.metadata.features import KRAFT_VERSION, SUPPORTED
 from barnabas.protocol.api_keys import ApiKey
-from barnabas.server.authorization import permission_guard
-from barnabas.server.dispatch import ApiTable, Features, register_handlers
+from barnabas.server.authorization.setup import permission_guard
+from barnabas.server.requests.dispatch import ApiTable, Features, register_handlers
 
 if TYPE_CHECKING:
     from barnabas.protocol.messages.add_partitions_to_txn import AddPartitionsToTxnRequest, AddPartitionsToTxnResponse
@@ -31,12 +31,12 @@ def serve(table: ApiTable, parts: BrokerParts) -> None:
     register_handlers(table, "broker", parts, guard)
 
     def write_markers(body: WriteTxnMarkersRequest, reply: Callable[[WriteTxnMarkersResponse], None]) -> None:
-        from barnabas.broker.handlers.write_txn_markers import WriteTxnMarkersHandler
+        from barnabas.broker.handlers.transactions.write_txn_markers import WriteTxnMarkersHandler
 
         WriteTxnMarkersHandler.of(parts).write(body, reply)
 
     def add_partitions(body: AddPartitionsToTxnRequest, reply: Callable[[AddPartitionsToTxnResponse], None]) -> None:
-        from barnabas.broker.handlers.add_partitions_to_txn import AddPartitionsToTxnHandler
+        from barnabas.broker.handlers.transactions.add_partitions_to_txn import AddPartitionsToTxnHandler
 
         AddPartitionsToTxnHandler.of(parts).answer(body, reply)
 

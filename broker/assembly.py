@@ -13,12 +13,45 @@ from typing import Final
 
 import trio
 
-from barnabas.broker.alter_partition import AlterPartitionSender
 from barnabas.broker.apis import features, serve, supported_features
-from barnabas.broker.assignment_sender import AssignmentSender
-from barnabas.broker.auto_topic_creation import AutoTopicCreation
 from barnabas.broker.background import EventLoopBackground
-from barnabas.broker.changeable_settings import (
+from barnabas.broker.channels.controller_channel import ControllerChannel, NodeAddress
+from barnabas.broker.channels.forwarding import Forwarder
+from barnabas.broker.channels.peer_channels import PeerChannels
+from barnabas.broker.cleanup.compaction import LogCleaner
+from barnabas.broker.cleanup.housekeeping import LogHousekeeping
+from barnabas.broker.client_metrics.service import ClientMetrics
+from barnabas.broker.config import cleaner_config, fetch_limits, housekeeping_config, replica_config
+from barnabas.broker.coordinators.coordinators import Coordinators
+from barnabas.broker.coordinators.kinds import group_kind
+from barnabas.broker.coordinators.settings import check_assignment_interval
+from barnabas.broker.coordinators.statistics import GroupStatistics
+from barnabas.broker.dynamic_config import ConfigView
+from barnabas.broker.fetch.replication_throttle import MOVE_RATE
+from barnabas.broker.groups.lag import GroupLags
+from barnabas.broker.groups.late_requests import LateRequests
+from barnabas.broker.lifecycle.driver import BrokerIdentity, LifecycleDriver
+from barnabas.broker.lifecycle.early_requests import EarlyRequests
+from barnabas.broker.lifecycle.heartbeats import BrokerLifecycle
+from barnabas.broker.lifecycle.load_reports import LoadReports
+from barnabas.broker.log_directories import LogDirectories
+from barnabas.broker.log_dirs.assignment_sender import AssignmentSender
+from barnabas.broker.log_dirs.recovered_directories import ReturnedDirectories
+from barnabas.broker.log_dirs.replica_moves import ReplicaMoves
+from barnabas.broker.logs.loading import LogLoader
+from barnabas.broker.logs.ownership import LogOwnership
+from barnabas.broker.metadata.cache import MetadataCache
+from barnabas.broker.metadata.loader import MetadataLoader
+from barnabas.broker.metadata.lost_leaders import LostLeaders
+from barnabas.broker.metadata.observer import follow_metadata
+from barnabas.broker.metadata.peer_addresses import PeerAddresses
+from barnabas.broker.metadata.relay import MetadataLogReader, MetadataRelay
+from barnabas.broker.metrics.node import BrokerStatus
+from barnabas.broker.partitions.alter_partition import AlterPartitionSender
+from barnabas.broker.parts import BrokerParts
+from barnabas.broker.produce.producer_ids import ProducerIds
+from barnabas.broker.produce.schema_validation import schema_checks
+from barnabas.broker.reconfiguration import (
     ASSIGNMENT_INTERVAL,
     BACKGROUND,
     PRODUCER_EXPIRATION,
@@ -29,64 +62,31 @@ from barnabas.broker.changeable_settings import (
     is_listeners,
     named,
 )
-from barnabas.broker.client_metrics.service import ClientMetrics
-from barnabas.broker.config import cleaner_config, fetch_limits, housekeeping_config, replica_config
-from barnabas.broker.config_view import ConfigView
-from barnabas.broker.controller_channel import ControllerChannel, NodeAddress
-from barnabas.broker.early_requests import EarlyRequests
-from barnabas.broker.fetcher_task import ReplicaFetchers
-from barnabas.broker.forwarding import Forwarder
-from barnabas.broker.group_lag import GroupLags
-from barnabas.broker.late_requests import LateRequests
-from barnabas.broker.lifecycle import BrokerLifecycle
-from barnabas.broker.lifecycle_driver import BrokerIdentity, LifecycleDriver
-from barnabas.broker.load_reports import LoadReports
-from barnabas.broker.log_cleaning import LogCleaner
-from barnabas.broker.log_directories import LogDirectories
-from barnabas.broker.log_housekeeping import LogHousekeeping
-from barnabas.broker.log_loading import LogLoader
-from barnabas.broker.log_ownership import LogOwnership
-from barnabas.broker.lost_leaders import LostLeaders
-from barnabas.broker.metadata_cache import MetadataCache
-from barnabas.broker.metadata_loader import MetadataLoader
-from barnabas.broker.metadata_observer import follow_metadata
-from barnabas.broker.metadata_relay import MetadataLogReader, MetadataRelay
-from barnabas.broker.metrics import BrokerStatus
-from barnabas.broker.parts import BrokerParts
-from barnabas.broker.peer_addresses import PeerAddresses
-from barnabas.broker.peer_channels import PeerChannels
-from barnabas.broker.producer_ids import ProducerIds
-from barnabas.broker.replica_changes import ReplicaChanges
-from barnabas.broker.replica_manager import ReplicaManager
-from barnabas.broker.replica_moves import ReplicaMoves
-from barnabas.broker.replication_throttle import MOVE_RATE
-from barnabas.broker.restored_metadata import RestoredMetadata
-from barnabas.broker.returned_directories import ReturnedDirectories
-from barnabas.broker.schema_checks import schema_checks
-from barnabas.broker.shards.coordinators import Coordinators
-from barnabas.broker.shards.kinds import group_kind
-from barnabas.broker.shards.settings import check_assignment_interval
-from barnabas.broker.shards.statistics import GroupStatistics
-from barnabas.broker.transactions import Transactions
+from barnabas.broker.replicas.metadata_changes import ReplicaChanges
+from barnabas.broker.replicas.replica_manager import ReplicaManager
+from barnabas.broker.replicas.restored_metadata import RestoredMetadata
+from barnabas.broker.replication.replica_fetcher_task import ReplicaFetchers
+from barnabas.broker.topics.auto_creation import AutoTopicCreation
+from barnabas.broker.transactions.wiring import Transactions
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import MetadataImage
 from barnabas.net.addresses import host_port_text
-from barnabas.server.apis import TELLING_OF_BROKERS
-from barnabas.server.authorization import audit_log
-from barnabas.server.dispatch import ApiTable
-from barnabas.server.endpoints import inter_broker_listener
+from barnabas.server.authorization.setup import audit_log
 from barnabas.server.environment import Environment, WatchedThreads
-from barnabas.server.format import controller_listener
-from barnabas.server.links import ChangeableLink, network_to
-from barnabas.server.listener import Server
-from barnabas.server.metadata_log import MetadataLog
-from barnabas.server.node_checks import check_listeners
-from barnabas.server.quorum import Quorum
-from barnabas.server.quotas import ClientQuotas
-from barnabas.server.settings import Settings
+from barnabas.server.listeners.listener import Server
+from barnabas.server.listeners.node_connections import ChangeableLink, network_to
+from barnabas.server.monitoring.unusable_settings import log_unusable_settings
+from barnabas.server.quorum.driver import Quorum
+from barnabas.server.quorum.metadata_log import MetadataLog
+from barnabas.server.quotas.limits import ClientQuotas
+from barnabas.server.requests.apis import TELLING_OF_BROKERS
+from barnabas.server.requests.dispatch import ApiTable
+from barnabas.server.settings.endpoints import inter_broker_listener
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.format import controller_listener
+from barnabas.server.startup.node_checks import check_listeners
 from barnabas.server.timers import Timers
-from barnabas.server.unusable_settings import log_unusable_settings
-from barnabas.storage.log_directory import LogDirectory
+from barnabas.storage.disk.log_directory import LogDirectory
 
 _LOST_LEADER_SECONDS: Final = 1.5
 """Other leaders are elected within this time: after the grace period, or after a new controller's first second."""

@@ -13,7 +13,7 @@ from typing import Protocol
 import trio
 
 from barnabas.server.environment import Threads, in_thread
-from barnabas.storage.disk import StorageError
+from barnabas.storage.disk.disk import StorageError
 
 
 class Background(Protocol):

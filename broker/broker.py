@@ -1,14 +1,15 @@
 """The life of a broker: the order in which its parts start and stop.
 
-    start   lock and check the log directories; bind the listeners, and hold early requests (`early_requests.py`);
+    start   lock and check the log directories; bind the listeners, and hold early requests;
             follow the metadata quorum; register
             -> the controller says that we have caught up -> open the logs, with the current configuration
             -> apply the image: lead and follow -> serve -> ask to be unfenced -> ready
     stop    have leadership moved away -> read no more requests -> answer pending ones -> make everything durable
             -> mark the shutdown as clean
 
-If a stop takes too long, or no controller answers, the broker skips what it cannot finish (see `lifecycle.py`).
-Cancelling has the effect of a crash: no shutdown is marked as clean, and the next start recovers.
+If a stop takes too long, or no controller answers, the broker skips what it cannot finish (see
+`lifecycle/heartbeats.py`). Cancelling has the effect of a crash: no shutdown is marked as clean, and the next start
+recovers.
 """
 
 from __future__ import annotations
@@ -20,37 +21,37 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from barnabas.broker.assembly import Assembly
-from barnabas.broker.cleaner_metrics import add_cleaner_metrics
-from barnabas.broker.config_view import CORDONED
-from barnabas.broker.early_requests import tell_once_settled
+from barnabas.broker.coordinators.statistics import add_coordinator_metrics, add_group_metrics
+from barnabas.broker.dynamic_config import CORDONED
+from barnabas.broker.groups.member_connections import MemberConnections
 from barnabas.broker.handle import BrokerHandle
-from barnabas.broker.lifecycle import BrokerState
-from barnabas.broker.lifecycle_driver import LifecycleDriver
+from barnabas.broker.lifecycle.driver import LifecycleDriver
+from barnabas.broker.lifecycle.early_requests import tell_once_settled
+from barnabas.broker.lifecycle.heartbeats import BrokerState
 from barnabas.broker.log_directories import LogDirectories
-from barnabas.broker.member_connections import MemberConnections
-from barnabas.broker.metadata_loader import whole_image_delta
-from barnabas.broker.metrics import add_broker_metrics
-from barnabas.broker.replica_metrics import add_replica_metrics
-from barnabas.broker.shards.statistics import add_coordinator_metrics, add_group_metrics
-from barnabas.broker.topic_metrics import add_topic_metrics
+from barnabas.broker.metadata.loader import whole_image_delta
+from barnabas.broker.metrics.compaction import add_cleaner_metrics
+from barnabas.broker.metrics.node import add_broker_metrics
+from barnabas.broker.metrics.replicas import add_replica_metrics
+from barnabas.broker.metrics.topics import add_topic_metrics
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import MetadataImage
 from barnabas.server.environment import Environment, MovableClock
 from barnabas.server.failure import NodeFailure
+from barnabas.server.http.node_listener import bind_pages
+from barnabas.server.listeners.metrics import add_server_metrics
 from barnabas.server.logging import get_logger
-from barnabas.server.metadata_log import MetadataLog
-from barnabas.server.metrics import Metrics
-from barnabas.server.node_http import bind_pages
+from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.process import StopRequest
-from barnabas.server.quorum import Quorum
-from barnabas.server.request_metrics import add_server_metrics
-from barnabas.server.settings import Settings
-from barnabas.server.voter_checks import missing_role
+from barnabas.server.quorum.driver import Quorum
+from barnabas.server.quorum.metadata_log import MetadataLog
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.voter_checks import missing_role
 
 if TYPE_CHECKING:
-    from barnabas.server.http import Answer, Handler, HttpRequest, HttpServer
+    from barnabas.server.http.server import Answer, Handler, HttpRequest, HttpServer
 
-log = get_logger(__name__)
+log = get_logger("barnabas.broker.broker")
 
 _DRAIN_SECONDS: Final = 1.0
 

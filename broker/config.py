@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from barnabas.broker.fetcher import FetchLimits
-from barnabas.broker.log_cleaning import CleanerConfig
-from barnabas.broker.log_housekeeping import HousekeepingConfig
-from barnabas.broker.replica_manager import ReplicaConfig
-from barnabas.broker.replica_selector import RACK_AWARE
-from barnabas.server.settings import Settings
+from barnabas.broker.cleanup.compaction import CleanerConfig
+from barnabas.broker.cleanup.housekeeping import HousekeepingConfig
+from barnabas.broker.fetch.replica_selector import RACK_AWARE
+from barnabas.broker.replicas.replica_manager import ReplicaConfig
+from barnabas.broker.replication.replica_fetcher import FetchLimits
+from barnabas.server.settings.settings import Settings
 
 _LEAST_BACKOFF: Final = 0.1
 """Seconds. Without a pause the cleaner would take all of the event loop's time."""

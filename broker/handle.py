@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
 
-from barnabas.protocol.dataclass import dataclass
-from barnabas.server.endpoints import ListenerAddress
+from barnabas.server.settings.endpoints import ListenerAddress
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,16 +7,16 @@ from functools import partial
 
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.server.failure import NodeFailure
-from barnabas.server.log_dirs import log_directories, own_log_directories
 from barnabas.server.logging import get_logger
-from barnabas.server.metadata_home import metadata_home, note_home
-from barnabas.server.settings import Settings
-from barnabas.storage.checkpoint import META_PROPERTIES, CorruptCheckpoint, MetaProperties, TopicPartition
-from barnabas.storage.disk import DirectoryLocked, Disk, StorageError
-from barnabas.storage.log_directory import LogDirectory, WrongDirectory
-from barnabas.storage.log_manager import LogManager
+from barnabas.server.quorum.metadata_directory import metadata_home, note_home
+from barnabas.server.settings.log_dirs import log_directories, own_log_directories
+from barnabas.server.settings.settings import Settings
+from barnabas.storage.disk.checkpoint import META_PROPERTIES, CorruptCheckpoint, MetaProperties, TopicPartition
+from barnabas.storage.disk.disk import DirectoryLocked, Disk, StorageError
+from barnabas.storage.disk.log_directory import LogDirectory, WrongDirectory
+from barnabas.storage.log_dirs.log_manager import LogManager
 
-log = get_logger(__name__)
+log = get_logger("barnabas.broker.log_directories")
 
 
 class LogDirectories:

@@ -4,27 +4,27 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from barnabas.broker.auto_topic_creation import AutoTopicCreation
+from barnabas.broker.channels.forwarding import Forwarder
 from barnabas.broker.client_metrics.service import ClientMetrics
-from barnabas.broker.config_view import ConfigView
-from barnabas.broker.forwarding import Forwarder
-from barnabas.broker.late_requests import LateRequests
-from barnabas.broker.metadata_cache import MetadataCache
-from barnabas.broker.replica_manager import ReplicaManager
-from barnabas.broker.replica_moves import ReplicaMoves
-from barnabas.broker.schema_checks import SchemaChecks
-from barnabas.broker.shards.coordinators import Coordinators
-from barnabas.broker.transactions import Transactions
-from barnabas.protocol.dataclass import dataclass
-from barnabas.server.dispatch import Request
+from barnabas.broker.coordinators.coordinators import Coordinators
+from barnabas.broker.dynamic_config import ConfigView
+from barnabas.broker.groups.late_requests import LateRequests
+from barnabas.broker.log_dirs.replica_moves import ReplicaMoves
+from barnabas.broker.metadata.cache import MetadataCache
+from barnabas.broker.produce.schema_validation import SchemaChecks
+from barnabas.broker.replicas.replica_manager import ReplicaManager
+from barnabas.broker.topics.auto_creation import AutoTopicCreation
+from barnabas.broker.transactions.wiring import Transactions
 from barnabas.server.environment import Threads
-from barnabas.server.settings import Settings
+from barnabas.server.requests.dispatch import Request
+from barnabas.server.settings.settings import Settings
 
 if TYPE_CHECKING:
     from barnabas.replicated.groups.machine import GroupCoordinator
-    from barnabas.server.audit import AuditLog
+    from barnabas.server.audit.log import AuditLog
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,13 +15,13 @@ from barnabas.broker.handle import BrokerHandle
 from barnabas.broker.log_directories import LogDirectories
 from barnabas.server.environment import Environment, MovableClock
 from barnabas.server.failure import NodeFailure, cause_of
-from barnabas.server.metadata_log import MetadataLog
-from barnabas.server.metrics import Metrics
+from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.process import StopRequest
-from barnabas.server.quorum import Quorum
-from barnabas.server.quorum_config import metadata_log_config
-from barnabas.server.settings import Settings
-from barnabas.storage.disk import StorageError
+from barnabas.server.quorum.config import metadata_log_config
+from barnabas.server.quorum.driver import Quorum
+from barnabas.server.quorum.metadata_log import MetadataLog
+from barnabas.server.settings.settings import Settings
+from barnabas.storage.disk.disk import StorageError
 
 __all__ = ["BrokerHandle", "OwnController", "run_broker"]
 

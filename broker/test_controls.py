@@ -27,16 +27,16 @@ import trio
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.kafka_releases import RELEASES
 from barnabas.protocol.messages.index import APIS
-from barnabas.server.chosen_failures import ChosenFailure, ChosenFailures
-from barnabas.server.dispatch import Features
-from barnabas.server.http import Answer, HttpError, HttpRequest, json_answer, text_answer
+from barnabas.server.http.server import Answer, HttpError, HttpRequest, json_answer, text_answer
+from barnabas.server.requests.dispatch import Features
+from barnabas.server.requests.injected_failures import ChosenFailure, ChosenFailures
 
 if TYPE_CHECKING:
-    from barnabas.broker.log_cleaning import LogCleaner
-    from barnabas.broker.member_connections import MemberConnections
-    from barnabas.broker.replica_manager import ReplicaManager
-    from barnabas.server.dispatch import Api, ApiTable
+    from barnabas.broker.cleanup.compaction import LogCleaner
+    from barnabas.broker.groups.member_connections import MemberConnections
+    from barnabas.broker.replicas.replica_manager import ReplicaManager
     from barnabas.server.environment import MovableClock
+    from barnabas.server.requests.dispatch import Api, ApiTable
 
 PREFIX: Final = "/test/"
 _EVERYTHING: Final = 1 << 62

@@ -20,13 +20,13 @@ from barnabas.broker.process import BrokerHandle, run_broker
 from barnabas.controller.process import ControllerHandle, MetadataHome, run_controller
 from barnabas.server.environment import Environment
 from barnabas.server.failure import cause_of
-from barnabas.server.metrics import Metrics
-from barnabas.server.node_http import bind_pages
+from barnabas.server.http.node_listener import bind_pages
+from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.process import StopRequest
-from barnabas.server.quorum import Quorum
-from barnabas.server.role_settings import parts_of
-from barnabas.server.settings import Settings
-from barnabas.storage.checkpoint import MetaProperties
+from barnabas.server.quorum.driver import Quorum
+from barnabas.server.settings.roles import parts_of
+from barnabas.server.settings.settings import Settings
+from barnabas.storage.disk.checkpoint import MetaProperties
 
 
 async def run_both_roles(

@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from barnabas.cli.access import Access
+from barnabas.cli.connection.access import Access
 from barnabas.cli.failures import CommandError
 
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Do not ask, even at a terminal.")]

@@ -20,12 +20,12 @@ from typing import Final
 
 from barnabas.cli.failures import EXIT_FAILED
 from barnabas.net.addresses import parse_host_port
-from barnabas.server.endpoints import controller_listener_names, http_address
-from barnabas.server.log_dirs import log_directories
 from barnabas.server.process import report
-from barnabas.server.setting_variables import KAFKA_PREFIX, kafka_variables
-from barnabas.server.settings import Settings, SettingsError
-from barnabas.storage.checkpoint import META_PROPERTIES
+from barnabas.server.settings.endpoints import controller_listener_names, http_address
+from barnabas.server.settings.log_dirs import log_directories
+from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.settings.variables import KAFKA_PREFIX, kafka_variables
+from barnabas.storage.disk.checkpoint import META_PROPERTIES
 
 MOUNTED: Final = Path("/mnt/shared/config/server.properties")
 DEFAULT: Final = Path("/etc/kafka/docker/server.properties")

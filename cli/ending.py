@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import NoReturn
 
 from barnabas.cli.failures import EXIT_INTERRUPTED
-from barnabas.cli.fitting import say
+from barnabas.cli.terminal.wrapping import say
 
 
 def run_to_end(program: str, work: Callable[[], object]) -> NoReturn:
@@ -20,7 +20,7 @@ def run_to_end(program: str, work: Callable[[], object]) -> NoReturn:
     except KeyboardInterrupt:
         sys.exit(EXIT_INTERRUPTED)
     except (Exception, BaseExceptionGroup) as error:
-        from barnabas.cli.explanation import explain
+        from barnabas.cli.terminal.error_messages import explain
 
         failure = explain(error)
         if failure is None:
@@ -37,6 +37,6 @@ def _leave_full_stdout() -> None:
     try:
         sys.stdout.flush()
     except OSError:
-        from barnabas.cli.streams import leave_stdout
+        from barnabas.cli.terminal.streams import leave_stdout
 
         leave_stdout()

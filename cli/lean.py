@@ -18,12 +18,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, NoReturn, cast
 
 from barnabas.cli.failures import EXIT_FAILED, EXIT_INTERRUPTED
-from barnabas.cli.fitting import say
+from barnabas.cli.terminal.wrapping import say
 
 if TYPE_CHECKING:
     from barnabas.cli.dev.layout import Layout
     from barnabas.cli.dev.run import Owner
-    from barnabas.server.role_settings import Role
+    from barnabas.server.settings.roles import Role
 
 
 def dev_command(layout: Layout, *, restart: bool, fresh: bool = False, owner: str = "nobody") -> list[str]:
@@ -63,7 +63,7 @@ def main(arguments: Sequence[str]) -> int:
     except KeyboardInterrupt:
         return EXIT_INTERRUPTED
     except (Exception, BaseExceptionGroup) as error:
-        from barnabas.cli.explanation import explain
+        from barnabas.cli.terminal.error_messages import explain
 
         failure = explain(error)
         if failure is None:

@@ -21,11 +21,11 @@ import typer
 from typer.main import get_command
 
 import barnabas
+from barnabas.cli.arguments.aliases import NOUNS as PLURALS
+from barnabas.cli.arguments.aliases import Group
 from barnabas.cli.broker.start import Config, Overrides
 from barnabas.cli.broker.start import app as broker
 from barnabas.cli.ending import run_to_end
-from barnabas.cli.habits import NOUNS as PLURALS
-from barnabas.cli.habits import Group
 
 SECTIONS: Final[Mapping[str, Mapping[str, str]]] = {
     "Run a cluster": {
@@ -77,29 +77,29 @@ NOUNS: Final[Mapping[str, str]] = {
     "dev": "barnabas.cli.dev.command",
     "secure": "barnabas.cli.secure.command",
     "format": "barnabas.cli.format",
-    "topic": "barnabas.cli.topic",
-    "produce": "barnabas.cli.produce",
-    "consume": "barnabas.cli.consume",
-    "group": "barnabas.cli.group",
-    "transaction": "barnabas.cli.transaction",
+    "topic": "barnabas.cli.topic.command",
+    "produce": "barnabas.cli.records.produce",
+    "consume": "barnabas.cli.records.consume",
+    "group": "barnabas.cli.group.command",
+    "transaction": "barnabas.cli.transaction.command",
     "schema": "barnabas.cli.schema.command",
     "balance": "barnabas.cli.balance.command",
-    "config": "barnabas.cli.config",
-    "cluster": "barnabas.cli.cluster",
-    "disk": "barnabas.cli.disk",
+    "config": "barnabas.cli.cluster.config",
+    "cluster": "barnabas.cli.cluster.command",
+    "disk": "barnabas.cli.cluster.disk",
     "reassign": "barnabas.cli.reassign.command",
-    "quorum": "barnabas.cli.quorum",
-    "features": "barnabas.cli.features",
-    "user": "barnabas.cli.user",
-    "token": "barnabas.cli.token",
-    "acl": "barnabas.cli.acl",
-    "quota": "barnabas.cli.quota",
+    "quorum": "barnabas.cli.cluster.quorum",
+    "features": "barnabas.cli.cluster.features",
+    "user": "barnabas.cli.security.user",
+    "token": "barnabas.cli.security.token",
+    "acl": "barnabas.cli.security.acl",
+    "quota": "barnabas.cli.security.quota",
     "doctor": "barnabas.cli.doctor.command",
     "top": "barnabas.cli.top.command",
     "perf": "barnabas.cli.perf.command",
-    "size": "barnabas.cli.size",
-    "log": "barnabas.cli.log",
-    "metadata": "barnabas.cli.metadata",
+    "size": "barnabas.cli.size.command",
+    "log": "barnabas.cli.log.command",
+    "metadata": "barnabas.cli.metadata.command",
     "completion": "barnabas.cli.completion.command",
 }
 

@@ -20,19 +20,19 @@ from barnabas.protocol import codec
 from barnabas.protocol.precompile import FIRST_MESSAGES
 from barnabas.server import logging
 from barnabas.server.environment import Environment
-from barnabas.server.first_start import format_at_first_start
-from barnabas.server.node_checks import check_node, notes
 from barnabas.server.process import NodeProcess, report, run_process
-from barnabas.server.role_settings import Role, parts_of
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings.roles import Role, parts_of
+from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.startup.auto_format import format_at_first_start
+from barnabas.server.startup.node_checks import check_node, notes
 from barnabas.server.systemd import keep_systemd_informed
 
-log = logging.get_logger(__name__)
+log = logging.get_logger("barnabas.cli.node")
 
 Handle: TypeAlias = BrokerHandle | ControllerHandle
 
 # The modules that nodes import lazily.
-LATE_IMPORTS: Final = ("cramjam", "encodings.idna", "barnabas.server.node_pages")
+LATE_IMPORTS: Final = ("cramjam", "encodings.idna", "barnabas.server.http.node_pages")
 
 
 def run_node(

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from barnabas.cli import early_signals
 
 if TYPE_CHECKING:
-    from barnabas.server.role_settings import Role
+    from barnabas.server.settings.roles import Role
 
 _ROLES: Final[dict[str, Role | None]] = {"broker": "broker", "controller": "controller", "server": None}
 

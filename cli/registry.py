@@ -11,20 +11,20 @@ from typing import TYPE_CHECKING
 
 import trio
 
+from barnabas.cli.connection.security_properties import security_settings
 from barnabas.cli.failures import UsageError
-from barnabas.cli.security_properties import security_settings
 from barnabas.cli.supervised import tell_supervisor, watch_supervisor
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError
 from barnabas.net.transport import TcpNetwork
 from barnabas.registry.process import run_registry
 from barnabas.registry.settings import STORE, RegistrySettings, node_settings, read_settings, security_of_store
-from barnabas.server.config_providers import ConfigProviders
 from barnabas.server.failure import NodeFailure
-from barnabas.server.node_http import bind_pages
+from barnabas.server.http.node_listener import bind_pages
 from barnabas.server.process import NodeProcess, report, run_process
-from barnabas.server.properties import Malformed, read_properties
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings.config_providers import ConfigProviders
+from barnabas.server.settings.properties import Malformed, read_properties
+from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.systemd import keep_systemd_informed
 
 if TYPE_CHECKING:

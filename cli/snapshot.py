@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from math import inf
 from typing import Final
 
@@ -14,7 +14,6 @@ from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import NO_LEADER, PartitionView
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
 from barnabas.net.addresses import host_port_text
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
 
 ELECTION_SECONDS: Final = 2.0

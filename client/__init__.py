@@ -1,9 +1,7 @@
-"""The trio client: `from barnabas.client import Producer, Consumer, Admin`. It depends only on `net` and `protocol`.
+"""The client: `from barnabas.client import Producer, Consumer, Admin` on trio, and `barnabas.client.blocking`.
 
-Nodes also use `connection` and `connection_core` to talk to each other, so this module imports nothing until a name is
-used. The pure cores are `metadata`, `partitioner`, `batcher` with `record_writer`, `fetching` with `record_reader`, and
-`sasl`. Their shells are `cluster`, `sender`, `producer`, `fetch_task`, `consumer` and `admin`. May be imported by
-`server`, `controller`, `broker`, `registry`, `cli` and `testing`.
+It depends only on `net` and `protocol`. Nodes use `network` to talk to each other, so this module imports nothing until
+a name is used.
 """
 
 from __future__ import annotations
@@ -12,16 +10,17 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from barnabas.client.acls_admin import Acl as Acl
-    from barnabas.client.acls_admin import AclFilter as AclFilter
-    from barnabas.client.acls_admin import AclOperation as AclOperation
-    from barnabas.client.acls_admin import AclPattern as AclPattern
-    from barnabas.client.acls_admin import AclPermission as AclPermission
-    from barnabas.client.acls_admin import AclResource as AclResource
-    from barnabas.client.admin import Admin as Admin
-    from barnabas.client.admin import NewTopic as NewTopic
+    from barnabas.client.admin.acls import Acl as Acl
+    from barnabas.client.admin.acls import AclFilter as AclFilter
+    from barnabas.client.admin.acls import AclOperation as AclOperation
+    from barnabas.client.admin.acls import AclPattern as AclPattern
+    from barnabas.client.admin.acls import AclPermission as AclPermission
+    from barnabas.client.admin.acls import AclResource as AclResource
+    from barnabas.client.admin.admin import Admin as Admin
+    from barnabas.client.admin_types import NewTopic as NewTopic
     from barnabas.client.cluster import Cluster as Cluster
-    from barnabas.client.consumer import Consumer as Consumer
+    from barnabas.client.consumer.consumer import Consumer as Consumer
+    from barnabas.client.consumer.fetcher import ConsumerRecord as ConsumerRecord
     from barnabas.client.deserializer import UndecodableRecord as UndecodableRecord
     from barnabas.client.errors import AuthenticationFailed as AuthenticationFailed
     from barnabas.client.errors import BrokerError as BrokerError
@@ -35,22 +34,21 @@ if TYPE_CHECKING:
     from barnabas.client.errors import SerializationError as SerializationError
     from barnabas.client.errors import TimedOut as TimedOut
     from barnabas.client.errors import UnreadableRecords as UnreadableRecords
-    from barnabas.client.fetching import ConsumerRecord as ConsumerRecord
     from barnabas.client.groups.committed import CommitFailed as CommitFailed
     from barnabas.client.groups.committed import OffsetAndMetadata as OffsetAndMetadata
-    from barnabas.client.producer import Producer as Producer
-    from barnabas.client.receipts import RecordMetadata as RecordMetadata
-    from barnabas.client.transactions import ProducerFenced as ProducerFenced
-    from barnabas.client.transactions import TransactionAborted as TransactionAborted
+    from barnabas.client.producer.producer import Producer as Producer
+    from barnabas.client.producer.receipts import RecordMetadata as RecordMetadata
+    from barnabas.client.producer.transactions import ProducerFenced as ProducerFenced
+    from barnabas.client.producer.transactions import TransactionAborted as TransactionAborted
 
 _HOMES: Final = {
-    "Acl": "acls_admin",
-    "AclFilter": "acls_admin",
-    "AclOperation": "acls_admin",
-    "AclPattern": "acls_admin",
-    "AclPermission": "acls_admin",
-    "AclResource": "acls_admin",
-    "Admin": "admin",
+    "Acl": "admin.acls",
+    "AclFilter": "admin.acls",
+    "AclOperation": "admin.acls",
+    "AclPattern": "admin.acls",
+    "AclPermission": "admin.acls",
+    "AclResource": "admin.acls",
+    "Admin": "admin.admin",
     "AuthenticationFailed": "errors",
     "BrokerError": "errors",
     "ClientClosed": "errors",
@@ -58,20 +56,20 @@ _HOMES: Final = {
     "Cluster": "cluster",
     "CommitFailed": "groups.committed",
     "ConfigurationError": "errors",
-    "Consumer": "consumer",
-    "ConsumerRecord": "fetching",
+    "Consumer": "consumer.consumer",
+    "ConsumerRecord": "consumer.fetcher",
     "LogTruncated": "errors",
-    "NewTopic": "admin",
+    "NewTopic": "admin_types",
     "NoBrokersAvailable": "errors",
     "NoRegistryAvailable": "errors",
     "OffsetAndMetadata": "groups.committed",
-    "Producer": "producer",
-    "ProducerFenced": "transactions",
-    "RecordMetadata": "receipts",
+    "Producer": "producer.producer",
+    "ProducerFenced": "producer.transactions",
+    "RecordMetadata": "producer.receipts",
     "SchemaRegistryError": "errors",
     "SerializationError": "errors",
     "TimedOut": "errors",
-    "TransactionAborted": "transactions",
+    "TransactionAborted": "producer.transactions",
     "UndecodableRecord": "deserializer",
     "UnreadableRecords": "errors",
 }

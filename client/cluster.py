@@ -17,9 +17,9 @@ import trio
 from barnabas.client.arguments import nouns
 from barnabas.client.arguments.checked import checked_settings
 from barnabas.client.background import Background
-from barnabas.client.connection import CannotConnect, ClientConnection, ConnectionLost, WrongNode, connect
 from barnabas.client.errors import BrokerError, ClientClosed, ConfigurationError, NoBrokersAvailable, TimedOut, check
 from barnabas.client.metadata import ClusterView, Node, TopicView
+from barnabas.client.network.connection import CannotConnect, ClientConnection, ConnectionLost, WrongNode, connect
 from barnabas.client.retries import retry_pause
 from barnabas.client.security import SecuritySettings, security_of
 from barnabas.client.settings import settings_of

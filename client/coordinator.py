@@ -13,9 +13,9 @@ from typing import Final, TypeVar
 import trio
 
 from barnabas.client.cluster import Cluster
-from barnabas.client.connection import ClientConnection, ConnectionLost
 from barnabas.client.errors import BrokerError
 from barnabas.client.metadata import Node
+from barnabas.client.network.connection import ClientConnection, ConnectionLost
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse

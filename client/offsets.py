@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from typing import Final, Literal
 
 import trio
 
 from barnabas.client.cluster import TOPIC_PATIENCE, Cluster
-from barnabas.client.connection import ConnectionLost
 from barnabas.client.errors import BrokerError, ClientError, TimedOut
 from barnabas.client.metadata import Node
-from barnabas.protocol.dataclass import dataclass
+from barnabas.client.network.connection import ConnectionLost
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
 

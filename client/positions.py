@@ -7,11 +7,10 @@ Then the user's current records only move the old one.
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, Generic, Literal, NamedTuple
 
 from barnabas.client.errors import ClientError
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.types import ZERO_UUID
 
 if TYPE_CHECKING:

@@ -7,17 +7,17 @@ Each is a PEM file, a JKS or PKCS12 store of Java, or PEM text itself.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Literal, get_args
 
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.tls.settings import TlsMistake, TlsSettings
-from barnabas.protocol.dataclass import dataclass
 
 if TYPE_CHECKING:
     import ssl
 
-    from barnabas.client.sasl import Credentials
-    from barnabas.client.tokens import TokenFunction, TokenSource
+    from barnabas.client.authentication.sasl import Credentials
+    from barnabas.client.authentication.tokens import TokenFunction, TokenSource
 
 SecurityProtocol = Literal["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]
 
@@ -122,8 +122,8 @@ def _context(settings: SecuritySettings) -> ssl.SSLContext:
 
 
 def _credentials(settings: SecuritySettings) -> Credentials:
-    from barnabas.client.kerberos_login import KerberosLogin
-    from barnabas.client.sasl import BEARER, GSSAPI, Credentials
+    from barnabas.client.authentication.kerberos_login import KerberosLogin
+    from barnabas.client.authentication.sasl import BEARER, GSSAPI, Credentials
 
     mechanism = settings.get("sasl_mechanism")
     if mechanism not in MECHANISMS:
@@ -148,7 +148,7 @@ def _credentials(settings: SecuritySettings) -> Credentials:
 
 
 def _extensions(settings: SecuritySettings) -> tuple[tuple[str, str], ...]:
-    from barnabas.client.sasl import checked_extensions
+    from barnabas.client.authentication.sasl import checked_extensions
 
     extensions = settings.get("sasl_oauthbearer_extensions") or {}
     if not isinstance(extensions, Mapping):
@@ -160,7 +160,7 @@ def _extensions(settings: SecuritySettings) -> tuple[tuple[str, str], ...]:
 
 
 def _token_source(settings: SecuritySettings) -> TokenSource:
-    from barnabas.client.tokens import TokenEndpoint, own_tokens
+    from barnabas.client.authentication.tokens import TokenEndpoint, own_tokens
 
     function, address = settings.get("sasl_oauthbearer_token"), settings.get("sasl_oauthbearer_token_endpoint_url")
     if (function is None) == (address is None):

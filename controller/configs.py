@@ -12,10 +12,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import Final
 
-from barnabas.controller.context import RequestContext
-from barnabas.controller.election import changes_after_min_isr
-from barnabas.controller.state import ControllerState
-from barnabas.controller.topics import check_count
+from barnabas.controller.partitions.election import changes_after_min_isr
+from barnabas.controller.partitions.topics import check_count
+from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.configs import CLUSTER_DEFAULT, AlterOperation, ConfigsDelta, ResourceKey, changed_list
 from barnabas.metadata.group_configs import validate_group_configs
 from barnabas.metadata.records import ConfigRecord, MetadataRecord, ResourceType
@@ -34,8 +34,8 @@ from barnabas.protocol.messages.incremental_alter_configs import (
     IncrementalAlterConfigsResponse,
 )
 from barnabas.replicated.runtime import Result
-from barnabas.server.client_subscriptions import parse_subscription
-from barnabas.server.definitions import node_definitions
+from barnabas.server.settings.client_subscriptions import parse_subscription
+from barnabas.server.settings.definitions import node_definitions
 
 _BROKER_ID: Final = re.compile(r"-?[0-9]{1,10}")
 _LAGS: Final = frozenset({"log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"})

@@ -2,8 +2,8 @@
 
 Decisions use the newest image, which includes uncommitted records. The image of each batch is kept until the batch is
 committed, so the controller can go back without a replay when it loses leadership. The handlers are in one file for
-each subject, and `server/apis.py` says where. This file adds the timed decisions: expired sessions, leaders out of
-balance, partitions that wait for an unclean election, expired delegation tokens, and the balancer's moves.
+each subject, and `server/requests/apis.py` says where. This file adds the timed decisions: expired sessions, leaders
+out of balance, partitions that wait for an unclean election, expired delegation tokens, and the balancer's moves.
 
 The driver appends and commits through `replicated.runtime.Runtime`, calls `handle_deadline` when `next_deadline` has
 come, and reports closed connections.
@@ -14,27 +14,22 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from importlib import import_module
 from typing import Any, Final
 
-from barnabas.controller.balancer import Balancer
-from barnabas.controller.brokers import (
-    fence,
-)
+from barnabas.controller.brokers.registration import fence
 from barnabas.controller.config import ControllerConfig
-from barnabas.controller.context import RequestContext
-from barnabas.controller.delegation_tokens import MOST_AT_ONCE as MOST_TOKENS
-from barnabas.controller.delegation_tokens import expired_tokens
-from barnabas.controller.election import (
-    MAX_ELECTIONS,
-    preferred_elections,
-    unclean_elections,
-)
 from barnabas.controller.features import bootstrap_records
-from barnabas.controller.state import ControllerState
+from barnabas.controller.partitions.balancer import Balancer
+from barnabas.controller.partitions.election import MAX_ELECTIONS, preferred_elections, unclean_elections
+from barnabas.controller.security.delegation_tokens import MOST_AT_ONCE as MOST_TOKENS
+from barnabas.controller.security.delegation_tokens import expired_tokens
+from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import MetadataImage
-from barnabas.metadata.placement import Randomness
+from barnabas.metadata.placement.new_partitions import Randomness
 from barnabas.metadata.records import (
     BrokerRegistrationChangeRecord,
     ConfigRecord,
@@ -48,11 +43,10 @@ from barnabas.metadata.records import (
 )
 from barnabas.metadata.topic_configs import UNCLEAN_LEADER_ELECTION_ENABLE
 from barnabas.protocol.api_keys import ApiKey
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import LocalProtocolError
 from barnabas.protocol.message import RequestMessage
 from barnabas.replicated.runtime import Result
-from barnabas.server.apis import APIS
+from barnabas.server.requests.apis import APIS
 
 REBALANCE_DELAY = 5.0
 """Seconds that a preferred leader must be in sync again before it may lead again."""

@@ -16,13 +16,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 import trio
 
-from barnabas.controller.balancer import BalancerDecision
-from barnabas.controller.context import RequestContext
 from barnabas.controller.controller import Controller, Decision
 from barnabas.controller.events import log_balancer, log_broker_changes
 from barnabas.controller.forwarded import handle_once
-from barnabas.controller.mutations import MutationQuota
+from barnabas.controller.partitions.balancer import BalancerDecision
 from barnabas.controller.record_log import QuorumLog, RecordLog
+from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.mutation_quota import MutationQuota
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import MetadataRecord, decode_record
 from barnabas.protocol.error_replies import error_reply
@@ -30,20 +30,20 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.replicated.runtime import Runtime
+from barnabas.server.authentication.principal import ANONYMOUS, Principal
 from barnabas.server.due_decisions import DueDecisions
 from barnabas.server.environment import wall_clock_ms
 from barnabas.server.logging import get_logger
-from barnabas.server.metrics import Histogram
-from barnabas.server.principal import ANONYMOUS, Principal
-from barnabas.server.throttling import ask_to_pause
-from barnabas.server.unusable_settings import unusable_settings
+from barnabas.server.monitoring.metrics import Histogram
+from barnabas.server.monitoring.unusable_settings import unusable_settings
+from barnabas.server.requests.throttling import ask_to_pause
 
 if TYPE_CHECKING:
-    from barnabas.server.committed_batch import CommittedBatch
-    from barnabas.server.quorum import LeaderInfo
+    from barnabas.server.quorum.committed_batch import CommittedBatch
+    from barnabas.server.quorum.driver import LeaderInfo
     from barnabas.server.timers import TimerSource
 
-log = get_logger(__name__)
+log = get_logger("barnabas.controller.driver")
 
 Reply = Callable[[ResponseMessage], None]
 

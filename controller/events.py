@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from barnabas.controller.balancer import BalancerDecision
+from barnabas.controller.partitions.balancer import BalancerDecision
 from barnabas.metadata.cluster import BrokerRegistration, ClusterImage
 from barnabas.server.logging import get_logger
 
-log = get_logger(__name__)
+log = get_logger("barnabas.controller.events")
 
 
 def state_of(broker: BrokerRegistration) -> str:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from enum import IntEnum
 
-from barnabas.controller.context import RequestContext
-from barnabas.controller.state import ControllerState
+from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.features import KRAFT_VERSION, METADATA_VERSION, NEW_CLUSTER_LEVELS, NOT_THERE_YET, SUPPORTED
 from barnabas.metadata.records import ConfigRecord, FeatureLevelRecord, FeatureRange, MetadataRecord, ResourceType

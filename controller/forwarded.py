@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from barnabas.controller.context import RequestContext
 from barnabas.controller.controller import Controller, Decision
-from barnabas.controller.state import ControllerState
-from barnabas.controller.topics import described_configs
+from barnabas.controller.partitions.topics import described_configs
+from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.answered import TOKEN_WITHOUT_PASSWORD, without_password
 from barnabas.metadata.records import NoOpRecord
 from barnabas.metadata.users import token_hmac

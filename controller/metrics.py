@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from barnabas.controller.driver import ControllerDriver
 from barnabas.metadata.image import MetadataImage
-from barnabas.server.metrics import Histogram, Metrics
-from barnabas.server.quorum import Quorum
-from barnabas.server.unusable_settings import add_unusable_settings_metric, unusable_settings
+from barnabas.server.monitoring.metrics import Histogram, Metrics
+from barnabas.server.monitoring.unusable_settings import add_unusable_settings_metric, unusable_settings
+from barnabas.server.quorum.driver import Quorum
 
 
 class ControllerStatus:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from barnabas.controller.driver import ControllerDriver
-from barnabas.protocol.dataclass import dataclass
-from barnabas.server.dispatch import ApiTable
-from barnabas.server.quorum_handlers import QuorumHandlers
+from barnabas.server.quorum.handlers import QuorumHandlers
+from barnabas.server.requests.dispatch import ApiTable
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,7 +11,7 @@ number of nodes can run in one event loop.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -21,48 +21,47 @@ from barnabas.controller.controller import Controller
 from barnabas.controller.driver import ControllerDriver
 from barnabas.controller.handlers import broker_heartbeat, decide, envelope, quorum  # noqa: F401 - needed soon
 from barnabas.controller.metrics import ControllerStatus, add_controller_metrics, add_quorum_metrics
-from barnabas.controller.mutations import MutationQuota
 from barnabas.controller.parts import ControllerParts
 from barnabas.controller.registration import ControllerIdentity, register
 from barnabas.controller.settings import controller_config
+from barnabas.controller.state.mutation_quota import MutationQuota
 from barnabas.metadata.features import KRAFT_VERSION, SUPPORTED
-from barnabas.protocol.dataclass import dataclass
 from barnabas.raft import voters
 from barnabas.raft.config import Identity
 from barnabas.raft.voters import ReplicaKey
-from barnabas.server.authorization import audit_log, permission_guard
-from barnabas.server.committed_batch import CommittedBatch
-from barnabas.server.dispatch import ApiTable, Features, register_handlers
-from barnabas.server.endpoints import ListenerAddress, controller_listener_names
+from barnabas.server.authorization.setup import audit_log, permission_guard
 from barnabas.server.environment import Environment
 from barnabas.server.failure import NodeFailure
-from barnabas.server.format import controller_listener, disks_of
-from barnabas.server.image_snapshots import ImageSnapshots
-from barnabas.server.links import network_to
-from barnabas.server.listener import Server
+from barnabas.server.http.node_listener import bind_pages
+from barnabas.server.listeners.listener import Server
+from barnabas.server.listeners.metrics import add_server_metrics
+from barnabas.server.listeners.node_connections import network_to
 from barnabas.server.logging import get_logger
-from barnabas.server.metadata_home import note_home
-from barnabas.server.metadata_log import MetadataLog
-from barnabas.server.metrics import Histogram, Metrics
-from barnabas.server.node_http import bind_pages
+from barnabas.server.monitoring.metrics import Histogram, Metrics
 from barnabas.server.process import StopRequest
-from barnabas.server.quorum import LeaderInfo, Quorum
-from barnabas.server.quorum_config import bootstrap_servers, metadata_log_config, raft_config, snapshot_limits
-from barnabas.server.quorum_handlers import QuorumHandlers
-from barnabas.server.request_metrics import add_server_metrics
-from barnabas.server.security_settings import check_controllers_login
-from barnabas.server.settings import Settings
+from barnabas.server.quorum.committed_batch import CommittedBatch
+from barnabas.server.quorum.config import bootstrap_servers, metadata_log_config, raft_config, snapshot_limits
+from barnabas.server.quorum.driver import LeaderInfo, Quorum
+from barnabas.server.quorum.handlers import QuorumHandlers
+from barnabas.server.quorum.image_snapshots import ImageSnapshots
+from barnabas.server.quorum.metadata_directory import note_home
+from barnabas.server.quorum.metadata_log import MetadataLog
+from barnabas.server.requests.dispatch import ApiTable, Features, register_handlers
+from barnabas.server.settings.endpoints import ListenerAddress, controller_listener_names
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.format import controller_listener, disks_of
+from barnabas.server.startup.security_checks import check_controllers_login
+from barnabas.server.startup.voter_checks import VOTERS, is_listed_newcomer, refuse_to_wait_for_ever, watch_voters
 from barnabas.server.timers import Timers
-from barnabas.server.voter_checks import VOTERS, is_listed_newcomer, refuse_to_wait_for_ever, watch_voters
-from barnabas.storage.checkpoint import META_PROPERTIES, CorruptCheckpoint, MetaProperties
-from barnabas.storage.disk import DirectoryLocked, Disk, StorageError
-from barnabas.storage.log_directory import LogDirectory, WrongDirectory
+from barnabas.storage.disk.checkpoint import META_PROPERTIES, CorruptCheckpoint, MetaProperties
+from barnabas.storage.disk.disk import DirectoryLocked, Disk, StorageError
+from barnabas.storage.disk.log_directory import LogDirectory, WrongDirectory
 
 if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
-    from barnabas.server.http import HttpServer
+    from barnabas.server.http.server import HttpServer
 
-log = get_logger(__name__)
+log = get_logger("barnabas.controller.process")
 
 _DRAIN_SECONDS: Final = 0.5
 _HANDOVER_SECONDS: Final = 0.5

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from barnabas.controller.context import RequestContext
-from barnabas.controller.state import ControllerState
+from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.records import MetadataRecord, ProducerIdsRecord
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.allocate_producer_ids import AllocateProducerIdsRequest, AllocateProducerIdsResponse

@@ -3,23 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Final
 
 import trio
 
-from barnabas.client.connection import ConnectionLost
+from barnabas.client.network.connection import ConnectionLost
 from barnabas.controller.driver import ControllerDriver
 from barnabas.metadata.features import SUPPORTED
 from barnabas.net.transport import Network
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import WireError
 from barnabas.protocol.messages.controller_registration import ControllerRegistrationRequest
-from barnabas.server.endpoints import ListenerAddress
-from barnabas.server.links import connect_node
+from barnabas.server.listeners.node_connections import connect_node
 from barnabas.server.logging import get_logger
-from barnabas.server.quorum import LeaderInfo
+from barnabas.server.quorum.driver import LeaderInfo
+from barnabas.server.settings.endpoints import ListenerAddress
 
-log = get_logger(__name__)
+log = get_logger("barnabas.controller.registration")
 
 _RETRY_SECONDS: Final = 0.25
 _REQUEST_SECONDS: Final = 5.0

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from barnabas.controller.config import BalancerConfig, ControllerConfig, TokenConfig
-from barnabas.server.authorization import authorizer
-from barnabas.server.settings import Settings
-from barnabas.server.static_configs import static_configs
+from barnabas.server.authorization.setup import authorizer
+from barnabas.server.settings.settings import Settings
+from barnabas.server.settings.static_configs import static_configs
 
 
 def controller_config(settings: Settings, cluster_id: str) -> ControllerConfig:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from immutables import Map
@@ -15,7 +15,6 @@ from barnabas.metadata.records import (
     RemoveAccessControlEntryRecord,
 )
 from barnabas.protocol.acls import ANYTHING, Acl, AclOperation, AclPattern, AclPermission, AclResource
-from barnabas.protocol.dataclass import dataclass
 
 Pattern: TypeAlias = tuple[AclResource, AclPattern, str]
 

@@ -11,13 +11,12 @@ The answer to CreateDelegationToken is kept without the token's password, which 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
 from barnabas.metadata.records import MetadataRecord, NoOpRecord
 from barnabas.protocol import codec
 from barnabas.protocol.api_keys import ApiKey
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import RemoteProtocolError
 
 MOST: Final = 1000

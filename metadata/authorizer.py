@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable
+from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final
 
@@ -24,7 +25,6 @@ from barnabas.protocol.acls import (
     AclPermission,
     AclResource,
 )
-from barnabas.protocol.dataclass import dataclass
 
 _IMPLIED_BY: Final = {
     AclOperation.DESCRIBE: frozenset(

@@ -1,7 +1,7 @@
 """The settings of client metrics (CLIENT_METRICS resources, KIP-714): what clients send to their broker, and how often.
 
 `metrics` lists name prefixes, or `*` for everything. `match` selects the clients that are asked, by default all
-(`server/client_subscriptions.py`).
+(`server/settings/client_subscriptions.py`).
 """
 
 from __future__ import annotations

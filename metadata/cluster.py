@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
 from immutables import Map
@@ -23,7 +23,6 @@ from barnabas.metadata.records import (
     RegisterControllerRecord,
     UnregisterBrokerRecord,
 )
-from barnabas.protocol.dataclass import dataclass
 
 N = TypeVar("N")
 

@@ -7,14 +7,13 @@ there, and the unusable one goes into `unusable`.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import IntEnum
 
 from immutables import Map
 
 from barnabas.metadata.records import ConfigRecord, MetadataRecord, ResourceType
 from barnabas.metadata.unusable_configs import reason_unusable, stand_in
-from barnabas.protocol.dataclass import dataclass
 
 ResourceKey = tuple[int, str]
 """A `ResourceType` and a resource's name; the name is '' for the default of all brokers."""

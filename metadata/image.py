@@ -7,7 +7,7 @@ view. The parts are persistent maps, so a new image shares all unchanged data wi
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from barnabas.metadata.acls import AclsImage
 from barnabas.metadata.answered import AnsweredImage
@@ -19,7 +19,6 @@ from barnabas.metadata.quotas import QuotasImage
 from barnabas.metadata.records import MetadataRecord, ProducerIdsRecord
 from barnabas.metadata.topics import TopicsImage
 from barnabas.metadata.users import UsersImage
-from barnabas.protocol.dataclass import dataclass
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from typing import Final
 
 from barnabas.metadata.records import LogEpochsRecord, MetadataRecord
-from barnabas.protocol.dataclass import dataclass
 
 MOST: Final = 1000
 """Only the first epoch and this many of the latest are kept."""

@@ -8,13 +8,12 @@ users, client ids or addresses that have none of their own.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Final, TypeAlias
 
 from immutables import Map
 
 from barnabas.metadata.records import ClientQuotaRecord, MetadataRecord
-from barnabas.protocol.dataclass import dataclass
 
 Entity: TypeAlias = tuple[tuple[str, str | None], ...]
 

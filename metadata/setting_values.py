@@ -8,11 +8,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from dataclasses import dataclass
 from functools import cache
 from math import inf
 from typing import Final, TypeAlias
-
-from barnabas.protocol.dataclass import dataclass
 
 Value: TypeAlias = bool | int | float | str | list[str]
 

@@ -9,7 +9,7 @@ import base64
 import hashlib
 import hmac
 from collections.abc import Iterator
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Final, TypeAlias
 
@@ -22,7 +22,6 @@ from barnabas.metadata.records import (
     RemoveUserScramCredentialRecord,
     UserScramCredentialRecord,
 )
-from barnabas.protocol.dataclass import dataclass
 
 UserRecord: TypeAlias = (
     UserScramCredentialRecord | RemoveUserScramCredentialRecord | DelegationTokenRecord | RemoveDelegationTokenRecord

@@ -6,8 +6,8 @@ broker may lead 10,000 partitions, so it sends them in parts, one with each hear
     answer     load_from=0        load_from=1000       load_from=-1: no more for now
     heartbeat          partitions 0-999     partitions 1000-1420, complete
 
-A heartbeat also names the blank partitions that have got their first record (`broker/first_records.py`), and says
-how much room each log directory has for more replicas.
+A heartbeat also names the blank partitions that have got their first record (`broker/partitions/first_records.py`), and
+says how much room each log directory has for more replicas.
 
 These are tagged fields with numbers far above those that Apache Kafka gives out. A node that does not know them skips
 them: an older broker sends no load, and an older controller never asks for it.

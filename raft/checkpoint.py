@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from itertools import islice
 from typing import Final
 
 from barnabas.protocol import codec
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import RemoteProtocolError
 from barnabas.protocol.messages.snapshot_footer_record import SnapshotFooterRecord
 from barnabas.protocol.messages.snapshot_header_record import SnapshotHeaderRecord

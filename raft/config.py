@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Final
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.raft.voters import ReplicaKey, VoterEndpoint
 
 _FETCH_MAX_WAIT: Final = 0.5

@@ -7,9 +7,9 @@ knows no leader.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TypeAlias
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
 from barnabas.raft.log_view import Batch, EpochOffset
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint

@@ -47,8 +47,6 @@ from barnabas.raft.events import (
     Synced,
     TimePassed,
 )
-from barnabas.raft.follower import Follower
-from barnabas.raft.leader import Leader, require_leader
 from barnabas.raft.log_view import LogView
 from barnabas.raft.messages import (
     AddVoterRequest,
@@ -69,12 +67,14 @@ from barnabas.raft.messages import (
     VoteRequest,
     VoteResponse,
 )
-from barnabas.raft.observer import Observer
 from barnabas.raft.quorum_state import QuorumState
 from barnabas.raft.ready import Ready, Sync
-from barnabas.raft.resigned import Resigned
-from barnabas.raft.role import Role
-from barnabas.raft.unattached import Unattached
+from barnabas.raft.roles.follower import Follower
+from barnabas.raft.roles.leader import Leader, require_leader
+from barnabas.raft.roles.observer import Observer
+from barnabas.raft.roles.resigned import Resigned
+from barnabas.raft.roles.role import Role
+from barnabas.raft.roles.unattached import Unattached
 from barnabas.raft.voters import KRAFT_VERSION, ReplicaKey, VoterEndpoint, VoterHistory
 
 

@@ -13,21 +13,21 @@ from typing import Any, TypeVar
 
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.types import ZERO_UUID
-from barnabas.raft.candidate import Candidate
 from barnabas.raft.config import Identity, RaftConfig
 from barnabas.raft.election_state import ElectionState
-from barnabas.raft.fetching import CommittedDataLost, Download
-from barnabas.raft.follower import Follower
-from barnabas.raft.leader import Leader
 from barnabas.raft.log_view import Batch, EpochOffset, LogView
 from barnabas.raft.messages import Request, Response
-from barnabas.raft.observer import Observer
-from barnabas.raft.prospective import Prospective
 from barnabas.raft.ready import Leadership, Message, Ready, Reply, Sync
 from barnabas.raft.requests import Requests
-from barnabas.raft.resigned import Resigned
-from barnabas.raft.role import Role
-from barnabas.raft.unattached import Unattached
+from barnabas.raft.roles.candidate import Candidate
+from barnabas.raft.roles.fetching import CommittedDataLost, Download
+from barnabas.raft.roles.follower import Follower
+from barnabas.raft.roles.leader import Leader
+from barnabas.raft.roles.observer import Observer
+from barnabas.raft.roles.prospective import Prospective
+from barnabas.raft.roles.resigned import Resigned
+from barnabas.raft.roles.role import Role
+from barnabas.raft.roles.unattached import Unattached
 from barnabas.raft.voters import ReplicaKey, VoterEndpoint, VoterHistory, VoterSet
 
 R = TypeVar("R", bound=Response)

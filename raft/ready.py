@@ -8,9 +8,8 @@ part in a majority) comes in a later `Ready`, after the event `Synced`.
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.raft.election_state import ElectionState
 from barnabas.raft.log_view import Batch, EpochOffset
 from barnabas.raft.messages import Request, Response

@@ -8,9 +8,8 @@ late answers belong to the old role.
 from __future__ import annotations
 
 import math
-from dataclasses import field
+from dataclasses import dataclass, field
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.raft.messages import Request
 from barnabas.raft.ready import Message
 from barnabas.raft.voters import VoterEndpoint

@@ -7,9 +7,9 @@ damaged, nothing is lost.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.raft.log_view import EpochOffset
 
 _WORTHWHILE: Final = 256 * 1024

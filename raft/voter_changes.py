@@ -13,10 +13,9 @@ A leader that is not in the new set leads until the set is committed, without co
 from __future__ import annotations
 
 import math
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.raft.log_view import Batch
@@ -33,7 +32,7 @@ from barnabas.raft.ready import Message, VoterChange
 from barnabas.raft.voters import KRAFT_VERSION, ReplicaKey, Voter, VoterSet
 
 if TYPE_CHECKING:
-    from barnabas.raft.leader import Leader
+    from barnabas.raft.roles.leader import Leader
 
 
 @dataclass(slots=True)

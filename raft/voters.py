@@ -12,10 +12,9 @@ complete log: then no other voter can be elected, and the change cannot be compl
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Final
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.types import ZERO_UUID
 
 KRAFT_VERSION: Final = 1

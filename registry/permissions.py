@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from enum import Enum
 from fnmatch import translate
 from typing import Final
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.registry.errors import denied
 from barnabas.registry.records import SchemaVersion
 from barnabas.registry.subjects import GLOBAL_CONTEXT, Subject

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
@@ -13,29 +14,28 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.net.addresses import host_port_text
 from barnabas.net.transport import Network
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
-from barnabas.registry.api import Api
-from barnabas.registry.decision import Decision
+from barnabas.registry.decisions.decision import Decision
 from barnabas.registry.formats.library import Library, Limits
-from barnabas.registry.kept_answers import KeptAnswers
-from barnabas.registry.log_reader import LogReader
-from barnabas.registry.log_writer import LogWriter
-from barnabas.registry.metrics import RequestStatistics, add_registry_metrics
+from barnabas.registry.log.reader import LogReader
+from barnabas.registry.log.writer import LogWriter
 from barnabas.registry.permissions import EVERYTHING, Rights, rights_of
-from barnabas.registry.rest import handler
+from barnabas.registry.rest.api import Api
+from barnabas.registry.rest.http import handler
+from barnabas.registry.rest.metrics import RequestStatistics, add_registry_metrics
+from barnabas.registry.rest.response_cache import KeptAnswers
 from barnabas.registry.settings import RegistrySettings
 from barnabas.registry.state import State
 from barnabas.registry.workers import Workers
 from barnabas.server.failure import NodeFailure
-from barnabas.server.http import Handler, HttpLimits, HttpServer
+from barnabas.server.http.server import Handler, HttpLimits, HttpServer
 from barnabas.server.logging import get_logger
-from barnabas.server.metrics import Metrics
+from barnabas.server.monitoring.metrics import Metrics
 
 if TYPE_CHECKING:
     from barnabas.server.tls import TlsListener
 
-log = get_logger(__name__)
+log = get_logger("barnabas.registry.process")
 
 T = TypeVar("T")
 _CHARACTER_BYTES: Final = 6
@@ -46,7 +46,7 @@ _USUAL_BYTES: Final = 1024 * 1024
 
 @dataclass(frozen=True, slots=True)
 class SchemaLog:
-    """See `barnabas.registry.api.Log`."""
+    """See `barnabas.registry.rest.api.Log`."""
 
     reader: LogReader
     writer: LogWriter
@@ -107,7 +107,7 @@ def _guarded(pages: Callable[[Rights], Handler], settings: RegistrySettings) -> 
     """The pages for the users in the settings' files."""
     if not settings.users_file:
         return pages(EVERYTHING)
-    from barnabas.registry.login import read_permissions, read_users, with_login, without_role
+    from barnabas.registry.rest.login import read_permissions, read_users, with_login, without_role
 
     users = _read("barnabas.http.users.file", settings.users_file, read_users)
     if settings.roles is None and (cut := sorted(name for name, user in users.items() if user.may_be_cut)):

@@ -15,10 +15,9 @@ from __future__ import annotations
 import dataclasses
 import json
 from collections.abc import Mapping
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Final, TypeAlias
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.registry.errors import MAX_VERSION
 from barnabas.registry.long_text import LongText
 from barnabas.registry.subjects import Subject

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final
 from urllib.parse import urlsplit
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.registry.compatibility import LEVELS
-from barnabas.server.properties import BACKSLASH_HINT, may_be_secret
+from barnabas.server.settings.properties import BACKSLASH_HINT, may_be_secret
 
 STORE: Final = "kafkastore."
 """The prefix of the settings for connecting to Kafka, as in `kafkastore.security.protocol`."""
@@ -139,7 +139,7 @@ def _users_file(given: Mapping[str, str]) -> str:
         return ""
     if own:
         return own
-    from barnabas.client.jaas_file import JAAS_FILE, jaas_section
+    from barnabas.client.authentication.jaas_file import JAAS_FILE, jaas_section
 
     section = jaas_section(realm)
     if section is None:

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import hashlib
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.registry.records import Schema
 
 

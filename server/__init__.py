@@ -1,6 +1,6 @@
-"""Shared by controllers and brokers: listeners, connections, dispatch, HTTP endpoints, settings, logging, timers,
-metrics.
+"""What brokers and controllers share: listeners, requests, logins, permissions, settings, the quorum's shell and
+monitoring.
 
-`controller` and `broker` import this package, and it never imports them. It uses `client`, `raft`, `storage`,
-`metadata`, `net` and `protocol`.
+It may use `client`, `replicated`, `raft`, `storage`, `metadata`, `net` and `protocol`. It never imports `broker` or
+`controller`.
 """

@@ -5,18 +5,17 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Callable
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Final, Protocol, TypeVar
 
 import trio
 
 from barnabas.net.transport import Network, TcpNetwork
-from barnabas.protocol.dataclass import dataclass
 from barnabas.server.logging import get_logger
-from barnabas.storage.disk import Disk
-from barnabas.storage.real_disk import NodeDisk
+from barnabas.storage.disk.disk import Disk
+from barnabas.storage.disk.real_disk import NodeDisk
 
-log = get_logger(__name__)
+log = get_logger("barnabas.server.environment")
 
 T = TypeVar("T")
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from barnabas.server.provided_values import hidden
-from barnabas.storage.disk import StorageError
+from barnabas.server.settings.provided_values import hidden
+from barnabas.storage.disk.disk import StorageError
 
 
 class NodeFailure(Exception):

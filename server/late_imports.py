@@ -6,7 +6,7 @@ import sys
 from importlib import import_module
 from types import ModuleType
 
-from barnabas.storage.spare_descriptors import spares_given_up
+from barnabas.storage.disk.spare_descriptors import spares_given_up
 
 
 def import_late(name: str) -> ModuleType:

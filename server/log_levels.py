@@ -1,7 +1,7 @@
 """The levels of a node's loggers. They can be changed while it runs, and are forgotten when it stops, as in Kafka.
 
-Each module has a logger named after it, such as `barnabas.broker.fetcher_task`. A logger without a level of its own
-inherits the level of its nearest parent, and finally that of `root`.
+Names of loggers have dots, as in `barnabas.broker.fetcher_task`. A logger without a level of its own inherits the level
+of its nearest parent, and finally that of `root`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """How a node writes its log: structlog events, one line each, as JSON or for people, to standard error or a file.
 
-Every module gets its logger with `get_logger(__name__)`. A node in its own process calls `set_up`. A node inside
-another program leaves the program's structlog alone, and calls `set_up_embedded`. Nothing is logged on hot paths.
+A module gets its logger from `get_logger`, and spells out the name. Operators use these names in `barnabas config alter
+logger`, so a name stays when its module moves. A node in its own process calls `set_up`. A node inside another program
+leaves the program's structlog alone, and calls `set_up_embedded`. Nothing is logged on hot paths.
 
 structlog is imported lazily, because the import takes 75 ms. That is a quarter of the startup time of `embedded()`,
 which does not need it.
@@ -17,8 +18,8 @@ from typing import Any, Final, TextIO
 
 from barnabas.server.failure import NodeFailure
 from barnabas.server.log_levels import LogLevels
-from barnabas.server.provided_values import has_provided, hidden_within
-from barnabas.server.settings import Settings
+from barnabas.server.settings.provided_values import has_provided, hidden_within
+from barnabas.server.settings.settings import Settings
 
 _LEVELS: Final = {"debug": 10, "info": 20, "warning": 30, "error": 40, "critical": 50}
 _NAMES: Final = {"debug": "DEBUG", "info": "INFO", "warning": "WARN", "error": "ERROR"}

@@ -19,14 +19,14 @@ import trio
 
 from barnabas.net.descriptors import raise_limit
 from barnabas.server import logging
-from barnabas.server.definitions import node_definitions
 from barnabas.server.failure import NodeFailure, cause_of
-from barnabas.server.metrics import Metrics
-from barnabas.server.probes import CollectorPauses, LoopDelay, add_probe_metrics, freeze_collector
-from barnabas.server.provided_values import hidden
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.monitoring.metrics import Metrics
+from barnabas.server.monitoring.probes import CollectorPauses, LoopDelay, add_probe_metrics, freeze_collector
+from barnabas.server.settings.definitions import node_definitions
+from barnabas.server.settings.provided_values import hidden
+from barnabas.server.settings.settings import Settings, SettingsError
 
-log = logging.get_logger(__name__)
+log = logging.get_logger("barnabas.server.process")
 
 E = TypeVar("E", bound=BaseException)
 

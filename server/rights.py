@@ -6,16 +6,16 @@ A decision is remembered until the ACLs change. A repeated check therefore costs
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from barnabas.metadata.authorizer import Authorizer
 from barnabas.protocol.acls import CLUSTER_NAME, AclOperation, AclResource
-from barnabas.protocol.dataclass import dataclass
 
 if TYPE_CHECKING:
     from barnabas.metadata.acls import AclsImage
     from barnabas.metadata.image import MetadataImage
-    from barnabas.server.principal import Principal
+    from barnabas.server.authentication.principal import Principal
 
 Action: TypeAlias = tuple[AclOperation, AclResource, str]
 """An operation on a resource, by type and name."""

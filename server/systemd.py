@@ -19,7 +19,7 @@ import trio
 from barnabas.server.logging import get_logger
 from barnabas.server.process import StopRequest
 
-log = get_logger(__name__)
+log = get_logger("barnabas.server.systemd")
 
 _VARIABLE: Final = "NOTIFY_SOCKET"
 _INTERVAL: Final = 0.25

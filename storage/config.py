@@ -6,9 +6,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Final, NamedTuple
-
-from barnabas.protocol.dataclass import dataclass
 
 MAX_LONG: Final = (1 << 63) - 1
 NO_RECORD_LIMIT: Final = 2_147_483_639

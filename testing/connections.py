@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from barnabas.cli.dev.orders import OrderRefused, StillInUse, order
 from barnabas.cli.dev.probe import probe_status
 from barnabas.client.blocking import Admin, Consumer
-from barnabas.server.chosen_failures import FIXTURE_CLIENT_ID
+from barnabas.server.requests.injected_failures import FIXTURE_CLIENT_ID
 from barnabas.testing.errors import ClusterError
 
 if TYPE_CHECKING:

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from barnabas.client.arguments.nouns import setting_text
-from barnabas.client.jaas_file import JAAS_FILE, jaas_section, module_of
-from barnabas.client.kafka_opts import system_property
-from barnabas.server.setting_variables import kafka_variables, password_files, read_password
+from barnabas.client.authentication.jaas_file import JAAS_FILE, jaas_section, module_of
+from barnabas.client.authentication.kafka_opts import system_property
+from barnabas.server.settings.variables import kafka_variables, password_files, read_password
 from barnabas.testing.errors import ClusterError
 
 HOST: Final = "127.0.0.1"

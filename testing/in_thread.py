@@ -11,6 +11,7 @@ import os
 import tempfile
 import threading
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -23,17 +24,16 @@ from barnabas.controller.process import run_controller
 from barnabas.net.addresses import host_port_text
 from barnabas.net.descriptors import raise_limit
 from barnabas.net.transport import BACKLOG, Listener, Network, TcpNetwork, Transport
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.types import uuid_text
 from barnabas.server.environment import Environment
 from barnabas.server.failure import cause_of
-from barnabas.server.format import format_directory
 from barnabas.server.logging import set_up_embedded
 from barnabas.server.process import StopRequest
-from barnabas.server.settings import Settings
-from barnabas.storage.disk import Disk
-from barnabas.storage.real_disk import RealDisk
-from barnabas.storage.scratch_disk import ScratchDisk
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.format import format_directory
+from barnabas.storage.disk.disk import Disk
+from barnabas.storage.disk.real_disk import RealDisk
+from barnabas.storage.disk.scratch_disk import ScratchDisk
 
 if TYPE_CHECKING:
     from barnabas.cli.secure.access import ClientAccess

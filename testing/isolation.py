@@ -6,13 +6,12 @@ Groups and transactions need nothing here: they live in internal topics, which a
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import fields
+from dataclasses import dataclass, fields
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from barnabas.client.config_kinds import BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.protocol.acls import Acl, AclFilter
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Iterator
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -17,7 +17,6 @@ from barnabas.cli.dev import control
 from barnabas.cli.dev.layout import Layout
 from barnabas.cli.dev.probe import probe_ready, probe_status, probe_statuses
 from barnabas.cli.lean import dev_command
-from barnabas.protocol.dataclass import dataclass
 from barnabas.testing.errors import ClusterError as ClusterError
 from barnabas.testing.ports import claimed
 from barnabas.testing.ports import free_base_port as free_base_port

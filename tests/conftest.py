@@ -11,7 +11,7 @@ import structlog
 from hypothesis import HealthCheck, settings
 
 import forked
-from barnabas.server.provided_values import forget_provided
+from barnabas.server.settings.provided_values import forget_provided
 
 pytest_plugins = ["side_by_side"]
 

@@ -16,21 +16,21 @@ from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
 from barnabas.protocol.otlp import Point, read_points
 from barnabas.protocol.types import uuid_text
 from barnabas.server.logging import get_logger
-from barnabas.server.metrics import family_of
+from barnabas.server.monitoring.metrics import family_of
 
 if TYPE_CHECKING:
     from prometheus_client.metrics_core import Metric
 
-    from barnabas.broker.metadata_cache import MetadataCache
+    from barnabas.broker.metadata.cache import MetadataCache
     from barnabas.metadata.configs import ConfigsImage
     from barnabas.protocol.messages.push_telemetry import PushTelemetryRequest
-    from barnabas.server.client_subscriptions import Subscription
-    from barnabas.server.dispatch import Request
     from barnabas.server.environment import Threads
-    from barnabas.server.metrics import Metrics
-    from barnabas.server.settings import Settings
+    from barnabas.server.monitoring.metrics import Metrics
+    from barnabas.server.requests.dispatch import Request
+    from barnabas.server.settings.client_subscriptions import Subscription
+    from barnabas.server.settings.settings import Settings
 
-log = get_logger(__name__)
+log = get_logger("barnabas.broker.client_metrics.service")
 
 _SHORTEST_LIFE: Final = 60.0
 _SILENT_INTERVALS: Final = 3
@@ -138,7 +138,7 @@ def _attributes(request: Request[Any], instance_id: bytes) -> Mapping[str, str]:
 
 def _subscription(configs: ConfigsImage, name: str) -> Subscription | None:
     """None if another implementation has written a pattern that is invalid here."""
-    from barnabas.server.client_subscriptions import parse_subscription
+    from barnabas.server.settings.client_subscriptions import parse_subscription
 
     settings = configs.of(ResourceType.CLIENT_METRICS, name)
     try:

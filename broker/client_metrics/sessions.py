@@ -12,18 +12,18 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from math import inf
 from typing import TYPE_CHECKING, Final
 
 from barnabas.metadata.client_metrics_configs import DEFAULT_INTERVAL_MS
 from barnabas.protocol.compression import Compression
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.types import METADATA_TOPIC_UUID, ZERO_UUID
 
 if TYPE_CHECKING:
     from barnabas.protocol.messages.push_telemetry import PushTelemetryRequest
-    from barnabas.server.client_subscriptions import Subscription
+    from barnabas.server.settings.client_subscriptions import Subscription
 
 EVERYTHING: Final = "*"
 ANY_NAME: Final = ("",)

@@ -8,13 +8,13 @@ client may ask another broker. Otherwise the error is REQUEST_TIMED_OUT.
 
 from __future__ import annotations
 
-from barnabas.broker.controller_channel import ControllerUnavailable
-from barnabas.broker.forwarding import Forwarder, Origin, UnsupportedByController
+from barnabas.broker.channels.controller_channel import ControllerUnavailable
+from barnabas.broker.channels.forwarding import Forwarder, Origin, UnsupportedByController
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.error_replies import error_reply
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage, ResponseMessage
-from barnabas.server.dispatch import Handler, Request
+from barnabas.server.requests.dispatch import Handler, Request
 
 
 def make_handler(parts: BrokerParts) -> Handler:

@@ -8,16 +8,16 @@ from typing import Annotated, Final
 
 import typer
 
-from barnabas.cli.access import Access
+from barnabas.cli.arguments.options import AsJson, noun
+from barnabas.cli.arguments.quantities import parse_bytes
 from barnabas.cli.balance.load import ClusterLoad
 from barnabas.cli.balance.moves import look_at_idle, offer
+from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError
-from barnabas.cli.options import AsJson, noun
-from barnabas.cli.quantities import parse_bytes
 from barnabas.cli.reassign.plan import save_plan
-from barnabas.cli.session import with_admin
 from barnabas.client.offsets import Place
-from barnabas.metadata.balancing import Move, balance
+from barnabas.metadata.placement.balancing import Move, balance
 
 LOOK_SECONDS: Final = 5.0
 

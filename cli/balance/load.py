@@ -9,7 +9,7 @@ give more detail, but not every cluster exposes them to clients.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 import trio
 
@@ -18,8 +18,7 @@ from barnabas.client.admin import Admin, BrokerDescription, BrokerDisks, Ongoing
 from barnabas.client.errors import ClientError
 from barnabas.client.metadata import NO_LEADER
 from barnabas.client.offsets import Place
-from barnabas.metadata.balancing import BrokerLoad, Move, PartitionLoad
-from barnabas.protocol.dataclass import dataclass
+from barnabas.metadata.placement.balancing import BrokerLoad, Move, PartitionLoad
 
 
 @dataclass(frozen=True, slots=True)

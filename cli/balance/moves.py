@@ -3,22 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from barnabas.cli import confirmation
-from barnabas.cli.access import Access
 from barnabas.cli.balance.load import ClusterLoad, look
 from barnabas.cli.balance.view import name_of, plan_facts, show_plan, summary
+from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError
-from barnabas.cli.fitting import say
-from barnabas.cli.output import error_json, show_failures, show_json
 from barnabas.cli.reassign import execution
-from barnabas.cli.session import with_admin
+from barnabas.cli.terminal.output import error_json, show_failures, show_json
+from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
-from barnabas.metadata.balancing import Move, stranded
-from barnabas.protocol.dataclass import dataclass
+from barnabas.metadata.placement.balancing import Move, stranded
 from barnabas.protocol.errors import ErrorCode
 
 Outcomes = Mapping[Place, BrokerError | None]

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, Final
 
+from barnabas.cli.arguments.quantities import bytes_text
 from barnabas.cli.balance.load import ClusterLoad
-from barnabas.cli.fitting import say
-from barnabas.cli.output import show_table
-from barnabas.cli.quantities import bytes_text
+from barnabas.cli.terminal.output import show_table
+from barnabas.cli.terminal.wrapping import say
 from barnabas.client.offsets import Place
-from barnabas.metadata.balancing import Move
-from barnabas.protocol.dataclass import dataclass
+from barnabas.metadata.placement.balancing import Move
 
 _ROWS: Final = 20
 

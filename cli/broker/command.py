@@ -6,7 +6,8 @@ from typing import Annotated
 
 import typer
 
-from barnabas.cli.access import Access
+from barnabas.cli.arguments.options import AsJson, noun
+from barnabas.cli.arguments.quantities import bytes_text, parse_bytes
 from barnabas.cli.balance.command import LOOK_SECONDS, Throttle, Wait, Watch, plan_for
 from barnabas.cli.balance.load import ClusterLoad, look
 from barnabas.cli.balance.moves import FirstStep, listed, look_at_idle, offer, with_errors
@@ -14,12 +15,11 @@ from barnabas.cli.balance.view import counted, move_facts, name_of
 from barnabas.cli.broker.cordon import is_cordoned, uncordon
 from barnabas.cli.broker.drain import Drained, check_up, drain, undo
 from barnabas.cli.confirmation import Yes, confirm
+from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import EXIT_FAILED, UsageError
-from barnabas.cli.fitting import say
-from barnabas.cli.options import AsJson, noun
-from barnabas.cli.output import show_failures, show_json
-from barnabas.cli.quantities import bytes_text, parse_bytes
-from barnabas.cli.session import with_admin
+from barnabas.cli.terminal.output import show_failures, show_json
+from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
 
 app = noun("Empty a broker, or fill a new one.")

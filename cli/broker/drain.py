@@ -5,7 +5,7 @@ Each step starts by reading the cluster's state, so an interrupted drain continu
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Final
 
 import trio
@@ -15,13 +15,12 @@ from barnabas.cli.balance.moves import carry_out, elect_preferred, listed
 from barnabas.cli.balance.view import name_of
 from barnabas.cli.broker.cordon import cordon, uncordon
 from barnabas.cli.failures import CommandError
-from barnabas.cli.fitting import say
 from barnabas.cli.reassign import execution, throttles
+from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
-from barnabas.metadata.balancing import Move, Tolerance, balance, stranded
-from barnabas.protocol.dataclass import dataclass
+from barnabas.metadata.placement.balancing import Move, Tolerance, balance, stranded
 from barnabas.protocol.errors import ErrorCode
 
 _HEARTBEAT_SECONDS: Final = 3.0

@@ -13,7 +13,7 @@ from typing import Annotated, Any, Final
 import typer
 from typer.main import get_command
 
-from barnabas.cli.habits import Group, command_first
+from barnabas.cli.arguments.aliases import Group, command_first
 
 COMMANDS: Final = ("drain", "add")
 _MODULE: Final = "barnabas.cli.broker.command"

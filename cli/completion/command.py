@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from barnabas.cli.access import Access, Asked, profile_names, resolve
+from barnabas.cli.arguments.options import noun
 from barnabas.cli.completion.scripts import FILES, SCRIPTS
 from barnabas.cli.completion.words import Candidates, Kind, complete
-from barnabas.cli.options import noun
+from barnabas.cli.connection.access import Access, Asked, profile_names, resolve
 
 if TYPE_CHECKING:
     from barnabas.client.admin import Admin
@@ -72,7 +72,7 @@ def _quietly(names: Callable[[], Iterable[str]]) -> Iterable[str]:
     try:
         return names()
     except (Exception, BaseExceptionGroup) as error:
-        from barnabas.cli.explanation import explain
+        from barnabas.cli.terminal.error_messages import explain
 
         if explain(error) is None:
             raise
@@ -94,7 +94,7 @@ def _subjects(given: Mapping[str, str]) -> list[str]:
 def _ask(access: Access, kind: Kind) -> list[str]:
     import trio
 
-    from barnabas.cli.session import with_admin
+    from barnabas.cli.connection.session import with_admin
 
     async def ask(admin: Admin) -> list[str]:
         with trio.move_on_after(_PATIENCE):
@@ -106,7 +106,7 @@ def _ask(access: Access, kind: Kind) -> list[str]:
                 case Kind.TRANSACTIONAL_ID:
                     return [each.transactional_id for each in await admin.list_transactions()]
                 case Kind.BROKER:
-                    from barnabas.cli.config import EVERY_BROKER
+                    from barnabas.cli.cluster.config import EVERY_BROKER
 
                     brokers = (await admin.describe_cluster()).brokers
                     return [EVERY_BROKER, *(str(broker.node.id) for broker in brokers)]

@@ -7,13 +7,12 @@ kind. The types are Any because newer versions of typer bundle click, and older 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, Final
 
-from barnabas.cli.habits import option_here
+from barnabas.cli.arguments.aliases import option_here
 from barnabas.cli.main import SECTIONS, LazyGroup
-from barnabas.protocol.dataclass import dataclass
 
 
 class Kind(Enum):

@@ -8,9 +8,9 @@ import time
 from pathlib import Path
 from typing import Any, Final
 
+from barnabas.cli.connection.local_cluster import other_directories
 from barnabas.cli.dev.control import ControlError
-from barnabas.cli.fitting import say
-from barnabas.cli.local_cluster import other_directories
+from barnabas.cli.terminal.wrapping import say
 
 _LOOK_SECONDS: Final = 0.02
 

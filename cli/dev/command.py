@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 import typer
 
 from barnabas.cli import lean
+from barnabas.cli.arguments.aliases import Verb
+from barnabas.cli.connection.local_cluster import other_directories
 from barnabas.cli.dev import control
 from barnabas.cli.dev.background import cluster_of, nodes_of, run_on
 from barnabas.cli.dev.layout import DEFAULT_NAME, SECURITY_FOLDER, Layout, LayoutError
 from barnabas.cli.dev.orders import OrderRefused, order
 from barnabas.cli.dev.probe import probe_statuses
-from barnabas.cli.fitting import say
-from barnabas.cli.habits import Verb
-from barnabas.cli.local_cluster import other_directories
 from barnabas.cli.secure.protection import PASSWORD_FILE
+from barnabas.cli.terminal.wrapping import say
 
 if TYPE_CHECKING:
     from barnabas.client import Admin as AsyncAdmin

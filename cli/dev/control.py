@@ -15,7 +15,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from barnabas.cli.local_cluster import other_directories
+from barnabas.cli.connection.local_cluster import other_directories
 
 ACTIONS = ("kill", "stop", "start", "pause", "resume")
 """The actions that can be applied to a node."""

@@ -12,12 +12,11 @@ import json
 import os
 import shutil
 from collections.abc import Callable, Iterable
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
 from barnabas.cli.secure.protection import AUTHORITY_FILE, client_listeners, local_protection
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.types import parse_uuid, uuid_text
 
 Role = Literal["broker", "controller", "registry"]

@@ -20,9 +20,9 @@ from barnabas.metadata.records import MetadataRecord
 from barnabas.net.descriptors import raise_limit
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
 from barnabas.server.failure import NodeFailure
-from barnabas.server.format import format_directory
-from barnabas.server.settings import Settings, SettingsError
-from barnabas.storage.checkpoint import META_PROPERTIES
+from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.startup.format import format_directory
+from barnabas.storage.disk.checkpoint import META_PROPERTIES
 
 if TYPE_CHECKING:
     from barnabas.cli.secure.access import ClientAccess

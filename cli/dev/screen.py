@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Final, TextIO
 
 from barnabas.cli.dev.processes import Node
 from barnabas.cli.dev.supervisor import Supervisor
-from barnabas.cli.fitting import fold
+from barnabas.cli.terminal.wrapping import fold
 
 if TYPE_CHECKING:
     from rich.live import Live
 
-    from barnabas.cli.narrowing import Narrowing
+    from barnabas.cli.terminal.narrow_tables import Narrowing
 
 OBSERVE_SECONDS: Final = 1.0
 STYLES: Final = {"ready": "green", "died": "bold red", "paused": "yellow", "not ready": "yellow"}
@@ -89,7 +89,7 @@ def _row(node: Node) -> list[str]:
 def _table(nodes: Collection[Node], rows: list[list[str]]) -> Narrowing:
     from rich.table import Table
 
-    from barnabas.cli.narrowing import Narrowing
+    from barnabas.cli.terminal.narrow_tables import Narrowing
 
     table = Table(box=None, padding=(0, 1, 0, 0), caption=_caption(nodes), caption_justify="left")
     for name in TEXTS:

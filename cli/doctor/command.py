@@ -9,16 +9,16 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from barnabas.cli.access import Access
+from barnabas.cli.arguments.options import AsJson, noun
+from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.doctor import nodes, partitions, placement, quorum, security, settings
 from barnabas.cli.doctor.causes import causes
 from barnabas.cli.doctor.examine import examine
 from barnabas.cli.doctor.finding import Examination, Finding, Severity, counted, listed
 from barnabas.cli.failures import EXIT_FAILED
-from barnabas.cli.fitting import say
-from barnabas.cli.options import AsJson, noun
-from barnabas.cli.output import show_json
-from barnabas.cli.session import with_admin
+from barnabas.cli.terminal.output import show_json
+from barnabas.cli.terminal.wrapping import say
 
 app = noun()
 

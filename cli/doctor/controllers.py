@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import Final
 
 import trio
@@ -13,7 +14,6 @@ import trio
 from barnabas.client.admin import Admin, QuorumDescription
 from barnabas.client.admin_types import ClockReading
 from barnabas.client.errors import BrokerError, ClientError, TimedOut
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
 
 _QUORUM_SECONDS: Final = 5.0

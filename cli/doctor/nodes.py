@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from statistics import median_low
 from typing import Final
 
+from barnabas.cli.arguments.quantities import bytes_text
 from barnabas.cli.doctor.finding import Examination, Finding, Severity, counted, listed, named_brokers
-from barnabas.cli.quantities import bytes_text
 from barnabas.client.admin_types import BrokerDisks, ClockReading
 from barnabas.client.metadata import NO_LEADER
 

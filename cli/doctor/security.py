@@ -13,17 +13,17 @@ import trio
 
 from barnabas.cli.doctor.finding import Examination, Finding, Severity, listed, named_brokers
 from barnabas.net.addresses import is_loopback
-from barnabas.server.certificate_end import certificate_end
-from barnabas.server.endpoints import (
+from barnabas.server.quorum.config import bootstrap_servers
+from barnabas.server.settings.endpoints import (
     ListenerAddress,
     advertised_listeners,
     controller_listener_names,
     listeners,
     security_protocol,
 )
-from barnabas.server.first_users import OLD, REVEALING
-from barnabas.server.quorum_config import bootstrap_servers
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.startup.initial_users import OLD, REVEALING
+from barnabas.server.tls.expiry import certificate_end
 
 _READ: Final = (
     "listeners",

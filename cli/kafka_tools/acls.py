@@ -5,19 +5,19 @@ from __future__ import annotations
 import sys
 from argparse import Namespace
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from functools import partial
 from itertools import product
 from typing import Final
 
-from barnabas.cli.acl_choice import OF_CONSUMER, OF_PRODUCER, principal_of
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.options import Options, all_good
-from barnabas.cli.session import with_admin
+from barnabas.cli.security.acl_choice import OF_CONSUMER, OF_PRODUCER, principal_of
 from barnabas.client import Acl, AclFilter, AclOperation, AclPattern, AclPermission, AclResource
 from barnabas.client.admin import Admin
 from barnabas.protocol.acls import ANYTHING, CLUSTER_NAME
-from barnabas.protocol.dataclass import dataclass
 
 _RESOURCES: Final[Mapping[str, AclResource]] = {
     "topic": AclResource.TOPIC,

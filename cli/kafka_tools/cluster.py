@@ -10,11 +10,11 @@ from collections.abc import Container, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
 
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.options import Options, good
 from barnabas.cli.kafka_tools.patterns import topic_pattern
-from barnabas.cli.session import with_admin
 from barnabas.client.admin import Admin
 from barnabas.client.admin_types import BrokerDisks
 from barnabas.client.metadata import Node

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.kafka_tools.cluster import print_api_versions, show_api_versions
 from barnabas.cli.kafka_tools.connection import access_of, addresses, cluster_id_of, describe_controllers
 from barnabas.cli.kafka_tools.options import Options, table
-from barnabas.cli.session import with_admin
 from barnabas.client.admin import Admin
 from barnabas.client.metadata import Node
 from barnabas.net.addresses import host_port_text

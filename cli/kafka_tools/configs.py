@@ -11,13 +11,13 @@ from functools import partial
 from itertools import zip_longest
 from typing import Final
 
-from barnabas.cli.config import check_broker_names
+from barnabas.cli.cluster.config import check_broker_names
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import UsageError
 from barnabas.cli.kafka_tools.client_configs import CLIENT_KINDS, alter, describe
 from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.options import Options, all_good, good
 from barnabas.cli.kafka_tools.properties import read_file
-from barnabas.cli.session import with_admin
 from barnabas.client.admin import BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, Admin, ConfigValue
 
 _KINDS: Final[Mapping[str, int]] = {

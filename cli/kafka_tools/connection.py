@@ -7,9 +7,9 @@ from argparse import Namespace
 from dataclasses import replace
 from typing import Final
 
-from barnabas.cli.access import Access, Asked, resolve
+from barnabas.cli.connection.access import Access, Asked, resolve
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError
-from barnabas.cli.session import with_admin
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.net.addresses import host_port_text

@@ -12,17 +12,17 @@ from typing import Any, Final
 
 import trio
 
-from barnabas.cli.access import Access
+from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.session import in_trio, telling
 from barnabas.cli.failures import CommandError, UsageError
-from barnabas.cli.fitting import say
 from barnabas.cli.kafka_tools.formatter import Printer
 from barnabas.cli.kafka_tools.options import Options
 from barnabas.cli.kafka_tools.patterns import topic_pattern
 from barnabas.cli.kafka_tools.properties import Known, boolean, client_of, pairs, read_file, seconds
-from barnabas.cli.session import in_trio, telling
-from barnabas.cli.streams import leave_stdout, write_stdout
+from barnabas.cli.terminal.streams import leave_stdout, write_stdout
+from barnabas.cli.terminal.wrapping import say
 from barnabas.client.consumer import Consumer, Start
-from barnabas.client.fetching import ConsumerRecord
+from barnabas.client.consumer.fetcher import ConsumerRecord
 
 _MOST: Final = 500
 """The maximum number of records that are printed at once."""

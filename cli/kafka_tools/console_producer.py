@@ -9,13 +9,13 @@ from typing import Any, Final
 
 import trio
 
-from barnabas.cli.access import Access
+from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.session import in_trio, telling
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.kafka_tools.options import Options
 from barnabas.cli.kafka_tools.properties import Known, boolean, client_of, pairs, read_file, seconds, switch
-from barnabas.cli.produce import Target, write_lines
-from barnabas.cli.record_lines import BadLine, Header, LineRecord
-from barnabas.cli.session import in_trio, telling
+from barnabas.cli.records.produce import Target, write_lines
+from barnabas.cli.records.record_lines import BadLine, Header, LineRecord
 from barnabas.client.cluster import Cluster
 from barnabas.client.producer import Producer
 

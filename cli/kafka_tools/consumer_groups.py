@@ -8,13 +8,13 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from barnabas.cli.arguments.options import parse_places
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import UsageError
-from barnabas.cli.group_reset import fetch_plan, parse_target
+from barnabas.cli.group.reset_offsets import fetch_plan, parse_target
 from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.group_tables import describe
 from barnabas.cli.kafka_tools.options import Options, all_good, good, table
-from barnabas.cli.options import parse_places
-from barnabas.cli.session import with_admin
 from barnabas.client.admin import Admin, GroupListing
 from barnabas.client.errors import ClientError
 

@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Final
 
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import UsageError
 from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.options import Options
-from barnabas.cli.session import with_admin
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.protocol.errors import ErrorCode

@@ -10,7 +10,7 @@ from typing import Final
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.kafka_tools.client_configs import java_text
 from barnabas.cli.kafka_tools.properties import switch
-from barnabas.client.fetching import ConsumerRecord
+from barnabas.client.consumer.fetcher import ConsumerRecord
 
 _COLUMNS: Final = ("print.timestamp", "print.partition", "print.offset", "print.headers", "print.key", "print.value")
 _NEVER: Final = ("print.epoch", "print.delivery")

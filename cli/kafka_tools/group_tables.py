@@ -7,7 +7,7 @@ from argparse import Namespace
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-from barnabas.cli.group_view import fetch_lags, places_text
+from barnabas.cli.group.view import fetch_lags, places_text
 from barnabas.cli.kafka_tools.options import all_good, table
 from barnabas.client.admin import Admin, GroupDescription
 from barnabas.client.admin_types import GroupMember

@@ -9,7 +9,7 @@ from typing import Any, Final, NoReturn, TypeVar
 
 import barnabas
 from barnabas.cli.failures import UsageError
-from barnabas.cli.fitting import say
+from barnabas.cli.terminal.wrapping import say
 from barnabas.client.errors import BrokerError, ClientError
 
 K = TypeVar("K")

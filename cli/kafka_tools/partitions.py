@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import UsageError
 from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.options import Options, all_good, good
-from barnabas.cli.session import with_admin
 from barnabas.client.offsets import Place
 from barnabas.client.text_files import read_text
 from barnabas.protocol.errors import ErrorCode

@@ -8,11 +8,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from barnabas.cli.access import Access
+from barnabas.cli.connection.access import Access
 from barnabas.cli.failures import UsageError
 from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.options import Options
-from barnabas.server.properties import read_properties
+from barnabas.server.settings.properties import read_properties
 
 Known = Mapping[str, tuple[str, Callable[[str], Any]]]
 """For each of Kafka's properties: our client's argument, and how to read its value."""
@@ -106,7 +106,7 @@ def client_of(
             raise UsageError(f"the property {name} is not supported; these are: {', '.join(known)}")
     access = access_of(found)
     if security := {name: text for name, text in given.items() if name.startswith(_SECURITY)}:
-        from barnabas.cli.security_properties import security_settings
+        from barnabas.cli.connection.security_properties import security_settings
 
         access = replace(access, security=access.security | security_settings(Path("--command-property"), security))
     return access, settings

@@ -9,18 +9,18 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError
 from barnabas.cli.kafka_tools.connection import access_of, cluster_id_of
 from barnabas.cli.kafka_tools.options import Options
-from barnabas.cli.metadata_backup import owner_of
-from barnabas.cli.session import with_admin
+from barnabas.cli.metadata.backup import owner_of
 from barnabas.client.admin import Admin, QuorumDescription, QuorumReplica
 from barnabas.net.addresses import host_port_text
 from barnabas.protocol.types import uuid_text
-from barnabas.server.endpoints import advertised_listeners, controller_listener_names
-from barnabas.server.metadata_home import metadata_home
-from barnabas.server.properties import read_properties
-from barnabas.server.settings import Given, Settings
+from barnabas.server.quorum.metadata_directory import metadata_home
+from barnabas.server.settings.endpoints import advertised_listeners, controller_listener_names
+from barnabas.server.settings.properties import read_properties
+from barnabas.server.settings.settings import Given, Settings
 
 _OF_CONTROLLER: Final = (
     "advertised.listeners",

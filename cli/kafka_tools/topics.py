@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from argparse import Namespace
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from functools import partial
 
+from barnabas.cli.arguments.options import parse_assignment, parse_pairs
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.options import Options, good
 from barnabas.cli.kafka_tools.patterns import topic_pattern
-from barnabas.cli.options import parse_assignment, parse_pairs
-from barnabas.cli.session import with_admin
 from barnabas.client.admin import TOPIC, Admin, ConfigValue, NewTopic, TopicDescription
 from barnabas.client.admin_types import OngoingReassignment, PartitionReplicas
 from barnabas.client.errors import BrokerError
 from barnabas.client.metadata import NO_LEADER
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode
 
 _NO_ID = "A" * 22

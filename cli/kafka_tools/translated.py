@@ -42,10 +42,10 @@ def storage(arguments: Sequence[str]) -> list[str] | None:
 
 def _show_directories(config: Path) -> None:
     """Raises CommandError if a directory is not formatted. Scripts use that to decide whether to format."""
-    from barnabas.cli.metadata_backup import owner_of
+    from barnabas.cli.metadata.backup import owner_of
     from barnabas.protocol.types import uuid_text
-    from barnabas.server.log_dirs import log_directories
-    from barnabas.server.settings import Settings
+    from barnabas.server.settings.log_dirs import log_directories
+    from barnabas.server.settings.settings import Settings
 
     settings = Settings.load(config, overrides=list(_settings_of_the_container()))
     owners = {directory: owner_of(Path(directory)) for directory in log_directories(settings)}
@@ -61,8 +61,8 @@ def _show_directories(config: Path) -> None:
 
 def _settings_of_the_container() -> Iterator[str]:
     """In a container, the settings are in variables. Apache Kafka's image writes them into the file first."""
-    from barnabas.server.definitions import node_definitions
-    from barnabas.server.setting_variables import kafka_variables
+    from barnabas.server.settings.definitions import node_definitions
+    from barnabas.server.settings.variables import kafka_variables
 
     for name, text, variable in kafka_variables(os.environ):
         if name in node_definitions() and variable != "CLUSTER_ID":

@@ -8,16 +8,16 @@ from typing import Annotated
 
 import typer
 
-from barnabas.cli.access import Access
-from barnabas.cli.options import AsJson, noun
+from barnabas.cli.arguments.options import AsJson, noun
+from barnabas.cli.arguments.quantities import parse_bytes
+from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.session import in_trio, telling
 from barnabas.cli.perf import loads
 from barnabas.cli.perf.loads import Plan
 from barnabas.cli.perf.measures import Measured
 from barnabas.cli.perf.view import show
-from barnabas.cli.produce import ACKS, AcksOption, CompressionOption
-from barnabas.cli.progress import Progress, is_watched, progress_bar
-from barnabas.cli.quantities import parse_bytes
-from barnabas.cli.session import in_trio, telling
+from barnabas.cli.records.produce import ACKS, AcksOption, CompressionOption
+from barnabas.cli.terminal.progress import Progress, is_watched, progress_bar
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer import Consumer
 from barnabas.client.producer import Producer

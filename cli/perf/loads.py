@@ -9,17 +9,17 @@ from __future__ import annotations
 
 import random
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Any, Final
 
 import trio
 
+from barnabas.cli.connection.session import find_topic
 from barnabas.cli.failures import CommandError
 from barnabas.cli.perf.measures import Measured, Pace
-from barnabas.cli.progress import Progress
-from barnabas.cli.session import find_topic
+from barnabas.cli.terminal.progress import Progress
 from barnabas.client.consumer import Consumer
 from barnabas.client.producer import Producer, Receipt
-from barnabas.protocol.dataclass import dataclass
 
 _VALUES_BYTES: Final = 4 << 20
 """Distinct values are generated up to this many bytes in total. After that they repeat."""

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from barnabas.cli.fitting import say
-from barnabas.cli.output import show_json
+from barnabas.cli.arguments.quantities import bytes_text
 from barnabas.cli.perf.loads import Plan
 from barnabas.cli.perf.measures import PERCENTILES, Measured, Times
-from barnabas.cli.quantities import bytes_text
+from barnabas.cli.terminal.output import show_json
+from barnabas.cli.terminal.wrapping import say
 
 _BAR: Final = 24
 

@@ -8,14 +8,13 @@ from typing import Annotated, Any
 
 import typer
 
-from barnabas.cli.access import Access
+from barnabas.cli.arguments.durations import duration_text
+from barnabas.cli.arguments.options import AsJson, noun
+from barnabas.cli.arguments.quantities import bytes_text, parse_bytes
 from barnabas.cli.confirmation import Yes, confirm
-from barnabas.cli.durations import duration_text
+from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError, UsageError
-from barnabas.cli.fitting import say
-from barnabas.cli.options import AsJson, noun
-from barnabas.cli.output import Done, show_json, show_outcomes, show_table
-from barnabas.cli.quantities import bytes_text, parse_bytes
 from barnabas.cli.reassign import directories, execution, throttles
 from barnabas.cli.reassign.placement import proposed
 from barnabas.cli.reassign.plan import (
@@ -30,7 +29,8 @@ from barnabas.cli.reassign.plan import (
     save_plan,
 )
 from barnabas.cli.reassign.progress import Movement, Movements, current_replicas, former_replicas, look_twice
-from barnabas.cli.session import with_admin
+from barnabas.cli.terminal.output import Done, show_json, show_outcomes, show_table
+from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place

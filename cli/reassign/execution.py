@@ -7,12 +7,12 @@ from typing import Final
 
 import trio
 
-from barnabas.cli.fitting import say
-from barnabas.cli.progress import is_watched, progress_bar
 from barnabas.cli.reassign import directories, throttles
 from barnabas.cli.reassign.directories import Directories
 from barnabas.cli.reassign.plan import Plan
 from barnabas.cli.reassign.progress import Movements, look
+from barnabas.cli.terminal.progress import is_watched, progress_bar
+from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import TOPIC, Admin, OngoingReassignment
 from barnabas.client.errors import BrokerError
 from barnabas.client.metadata import NO_LEADER

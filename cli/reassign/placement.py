@@ -1,7 +1,7 @@
 """Makes the plan of `barnabas reassign generate`: equal shares of replicas and leaders, and few moves. Pure.
 
-The planner of `metadata/balancing.py` does the work. Here the number of replicas may change too. A new replica begins
-on a broker that does not exist, and the planner finds a real one for it.
+The planner of `metadata/placement/balancing.py` does the work. Here the number of replicas may change too. A new
+replica begins on a broker that does not exist, and the planner finds a real one for it.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import Final
 
 from barnabas.cli.reassign.plan import Plan
 from barnabas.client.offsets import Place
-from barnabas.metadata.balancing import BrokerLoad, PartitionLoad, Tolerance, balance
+from barnabas.metadata.placement.balancing import BrokerLoad, PartitionLoad, Tolerance, balance
 
 _NONE: Final = Tolerance(leaders=0, replicas=0)
 

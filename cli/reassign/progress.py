@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 
 import trio
 
@@ -11,7 +11,6 @@ from barnabas.cli.reassign.plan import Plan
 from barnabas.client.admin import Admin, BrokerDisks, OngoingReassignment
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.offsets import Place
-from barnabas.protocol.dataclass import dataclass
 
 _SPEED_SECONDS = 1.0
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Container, Iterable, Mapping
 from typing import Final
 
-from barnabas.cli.fitting import say
 from barnabas.cli.reassign.plan import Plan
+from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import BROKER, TOPIC, Admin, OngoingReassignment
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place

@@ -7,17 +7,17 @@ from typing import Annotated
 
 import typer
 
-from barnabas.cli.access import Access
+from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.confirmation import Yes, ask
+from barnabas.cli.connection.access import Access
 from barnabas.cli.failures import EXIT_FAILED, CommandError, UsageError
-from barnabas.cli.fitting import say
-from barnabas.cli.options import AsJson, noun
-from barnabas.cli.output import show_json
 from barnabas.cli.schema import view
 from barnabas.cli.schema.deletion import delete_versions
 from barnabas.cli.schema.files import SchemaType, explained, read_schema
 from barnabas.cli.schema.reasons import read_reasons
 from barnabas.cli.schema.session import Registry, with_registry
+from barnabas.cli.terminal.output import show_json
+from barnabas.cli.terminal.wrapping import say
 from barnabas.client.errors import SchemaRegistryError
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import Compatibility, SchemaVersion

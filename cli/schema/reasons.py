@@ -10,9 +10,9 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import Any, Final
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.schema_languages.avro_parser import without_comments
 
 _REASON: Final = re.compile(

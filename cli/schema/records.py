@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from barnabas.cli.access import Access
+from barnabas.cli.connection.access import Access
 from barnabas.cli.schema.files import read_schema
 from barnabas.cli.schema.session import open_registry
 from barnabas.client.errors import SerializationError

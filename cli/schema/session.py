@@ -12,16 +12,16 @@ from typing import Any, Final, TypeVar
 
 import trio
 
-from barnabas.cli.access import Access, read_client_properties
+from barnabas.cli.connection.access import Access, read_client_properties
+from barnabas.cli.connection.security_properties import security_settings
+from barnabas.cli.connection.session import in_trio
 from barnabas.cli.dev.background import cluster_of
 from barnabas.cli.dev.control import ControlError
 from barnabas.cli.dev.layout import DEFAULT_NAME, SECURITY_FOLDER
-from barnabas.cli.fitting import say
 from barnabas.cli.schema.options import DEFAULT_URL
 from barnabas.cli.schema.options import Registry as Registry
 from barnabas.cli.secure.access import CLIENT_FILE
-from barnabas.cli.security_properties import security_settings
-from barnabas.cli.session import in_trio
+from barnabas.cli.terminal.wrapping import say
 from barnabas.client.schemas.rest import SchemaRegistry
 
 T = TypeVar("T")

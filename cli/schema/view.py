@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Sequence
+from dataclasses import dataclass
 from difflib import unified_diff
 from pathlib import Path
 from typing import Any, Final
@@ -13,12 +14,11 @@ from uuid import uuid4
 import trio
 import typer
 
-from barnabas.cli.fitting import say
-from barnabas.cli.output import show_json, show_table
 from barnabas.cli.schema.reasons import Reasons
+from barnabas.cli.terminal.output import show_json, show_table
+from barnabas.cli.terminal.wrapping import say
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import Schema, SchemaVersion
-from barnabas.protocol.dataclass import dataclass
 
 _AT_ONCE: Final = 8
 

@@ -7,9 +7,9 @@ from typing import Annotated
 
 import typer
 
-from barnabas.cli.fitting import say
-from barnabas.cli.options import AsJson, noun
-from barnabas.cli.output import show_json
+from barnabas.cli.arguments.options import AsJson, noun
+from barnabas.cli.terminal.output import show_json
+from barnabas.cli.terminal.wrapping import say
 
 app = noun("Certificates, settings and a first user for an encrypted cluster.")
 

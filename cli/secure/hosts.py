@@ -7,6 +7,7 @@ import hashlib
 import os
 import re
 from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -18,7 +19,6 @@ from barnabas.cli.secure.local import new_password
 from barnabas.cli.secure.protection import AUTHORITY_FILE, BROKERS, CLIENTS, CONTROLLERS, NODE_FILE, protection
 from barnabas.metadata.users import LEAST_ITERATIONS, SALT_BYTES
 from barnabas.net.addresses import host_port_text, parse_host_port
-from barnabas.protocol.dataclass import dataclass
 
 SETTINGS_FILE: Final = "server.properties"
 _DEFAULT_PORT: Final = 9092

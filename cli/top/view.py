@@ -11,8 +11,8 @@ from rich.console import Console, Group, RenderableType
 from rich.table import Table
 from rich.text import Text
 
-from barnabas.cli.fitting import width_of
-from barnabas.cli.narrowing import Narrowing
+from barnabas.cli.terminal.narrow_tables import Narrowing
+from barnabas.cli.terminal.wrapping import width_of
 from barnabas.cli.top.frame import BrokerRow, Frame, GroupRow, TopicRow
 
 _FRAME_LINES: Final = 9

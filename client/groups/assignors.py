@@ -12,10 +12,8 @@ that a cooperative round holds back. The same members always give the same assig
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Final
-
-from barnabas.protocol.dataclass import dataclass
 
 Place = tuple[str, int]
 """A topic and a partition of it."""

@@ -24,6 +24,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
@@ -37,7 +38,6 @@ from barnabas.client.groups.subscriptions import (
     encode_subscription,
 )
 from barnabas.client.retries import retry_pause
-from barnabas.protocol.dataclass import dataclass
 from barnabas.protocol.errors import ErrorCode, MalformedMessage
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.describe_groups import DescribeGroupsRequest, DescribeGroupsResponse

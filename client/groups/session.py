@@ -14,12 +14,12 @@ from typing import Final, Protocol
 import trio
 
 from barnabas.client.cluster import Cluster
-from barnabas.client.connection import ConnectionLost
 from barnabas.client.coordinator import Coordinator
 from barnabas.client.errors import ClientError
 from barnabas.client.groups.assignors import Place
 from barnabas.client.groups.member import Action, Assign, Describe, Fail, Member, Revoke, Send, Topic, Wait
 from barnabas.client.metadata import ClusterView
+from barnabas.client.network.connection import ConnectionLost
 from barnabas.protocol.message import ResponseMessage
 
 TopicFilter = Callable[[str], bool]

@@ -5,12 +5,12 @@ Nothing here verifies a signature: OpenSSL decides whom to trust.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from ipaddress import ip_address
 from typing import Final
 
 from barnabas.client.tls import der
-from barnabas.protocol.dataclass import dataclass
 
 SERVER: Final = "1.3.6.1.5.5.7.3.1"
 CLIENT: Final = "1.3.6.1.5.5.7.3.2"

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from barnabas.client.tls.certificates import Certificate
-from barnabas.protocol.dataclass import dataclass
 
 
 class BadStore(ValueError):

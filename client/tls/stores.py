@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, Literal, TypeAlias
 
@@ -15,7 +15,6 @@ from barnabas.client.tls.jks import is_jks, read_jks
 from barnabas.client.tls.pem import certificates_in, key_in
 from barnabas.client.tls.pkcs12 import is_pkcs12, read_pkcs12
 from barnabas.client.tls.settings import TlsMistake, TlsSettings, is_pem
-from barnabas.protocol.dataclass import dataclass
 
 Authorities: TypeAlias = tuple[Certificate, ...] | None
 """None: those of the system."""

@@ -1,1 +1,1 @@
-"""Handlers of a controller's listener, one module for each kind of request. `server/apis.py` has the table."""
+"""Handlers of a controller's listener, one module for each kind of request. `server/requests/apis.py` has the table."""

@@ -10,8 +10,8 @@ from barnabas.controller.parts import ControllerParts
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import ResponseMessage
 from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse
-from barnabas.server.connection import Connection
-from barnabas.server.dispatch import Request
+from barnabas.server.requests.connection import Connection
+from barnabas.server.requests.dispatch import Request
 
 
 def make_handler(parts: ControllerParts) -> Callable[[Request[BrokerHeartbeatRequest]], None]:

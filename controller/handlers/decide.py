@@ -7,7 +7,7 @@ from collections.abc import Callable
 from barnabas.controller.handlers.envelope import ForwardedRequest
 from barnabas.controller.parts import ControllerParts
 from barnabas.protocol.types import ZERO_UUID
-from barnabas.server.dispatch import Request
+from barnabas.server.requests.dispatch import Request
 
 
 def make_handler(parts: ControllerParts) -> Callable[[Request], None]:

@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 from barnabas.controller.parts import ControllerParts
 from barnabas.protocol.messages.describe_acls import DescribeAclsRequest
-from barnabas.server.acl_requests import describe_acls
-from barnabas.server.dispatch import Request
+from barnabas.server.authorization.acl_requests import describe_acls
+from barnabas.server.requests.dispatch import Request
 
 
 def make_handler(parts: ControllerParts) -> Callable[[Request[DescribeAclsRequest]], None]:

@@ -11,7 +11,7 @@ from typing import Final
 from barnabas.controller.parts import ControllerParts
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
-from barnabas.server.dispatch import Request
+from barnabas.server.requests.dispatch import Request
 
 _BROKER_ENDPOINT: Final = 1
 _CONTROLLER_ENDPOINT: Final = 2

@@ -16,12 +16,12 @@ from barnabas.protocol.framing import RequestHeader
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.envelope import EnvelopeRequest, EnvelopeResponse
 from barnabas.protocol.types import Part
-from barnabas.server.apis import FORWARDED
-from barnabas.server.dispatch import Api, ApiTable, Request
+from barnabas.server.authentication.principal import BROKER, Principal
 from barnabas.server.logging import get_logger
-from barnabas.server.principal import BROKER, Principal
+from barnabas.server.requests.apis import FORWARDED
+from barnabas.server.requests.dispatch import Api, ApiTable, Request
 
-log = get_logger(__name__)
+log = get_logger("barnabas.controller.handlers.envelope")
 
 _LENGTH_BYTES: Final = 4
 

@@ -11,7 +11,7 @@ from barnabas.controller.handlers import decide
 from barnabas.controller.parts import ControllerParts
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.unregister_controller import UnregisterControllerRequest, UnregisterControllerResponse
-from barnabas.server.dispatch import Request
+from barnabas.server.requests.dispatch import Request
 
 
 def make_handler(parts: ControllerParts) -> Callable[[Request[UnregisterControllerRequest]], None]:

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from importlib import import_module
 from typing import Final, TypeAlias
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.registry.compatibility import Parsed
 from barnabas.registry.errors import invalid_schema, too_large
 from barnabas.registry.long_work import result_of

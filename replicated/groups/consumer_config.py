@@ -7,10 +7,8 @@ this node's bounds.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
-
-from barnabas.protocol.dataclass import dataclass
 
 ASSIGNOR_NAMES: Final = ("uniform", "range")
 """The names in `ASSIGNORS`, which is imported only when the first group needs it."""

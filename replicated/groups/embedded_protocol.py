@@ -17,7 +17,7 @@ from barnabas.protocol.errors import MalformedMessage
 from barnabas.protocol.message import Message
 from barnabas.protocol.messages.consumer_protocol_assignment import ConsumerProtocolAssignment
 from barnabas.protocol.messages.consumer_protocol_subscription import ConsumerProtocolSubscription
-from barnabas.replicated.groups.consumer_member import Partitions
+from barnabas.replicated.groups.assignors.spec import Partitions
 
 _INT16: Final = Struct(">h")
 _NEWEST: Final = 3

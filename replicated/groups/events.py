@@ -6,9 +6,8 @@ An event is sent once its decision is committed (`Draft.tell`). If the decision 
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import TypeAlias
-
-from barnabas.protocol.dataclass import dataclass
 
 
 @dataclass(frozen=True, slots=True)

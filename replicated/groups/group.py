@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Final, Protocol, TypeAlias
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.replicated.records import Record
 
 CLASSIC: Final = "classic"

@@ -8,7 +8,7 @@ from typing import Final
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.describe_groups import DescribeGroupsResponse
 from barnabas.protocol.messages.list_groups import ListGroupsResponse
-from barnabas.replicated.groups.classic_group import ClassicGroup, ClassicState
+from barnabas.replicated.groups.classic.group import ClassicGroup, ClassicState
 from barnabas.replicated.groups.group import Group
 
 _FIRST_VERSION_WITH_GROUP_NOT_FOUND: Final = 6

@@ -3,7 +3,7 @@
 Each `handle_` method handles one request or one deadline, and returns a `Decision`. Groups and committed offsets are
 durable, and only `replay` changes them. The state of a classic group's rebalance is not: members that have joined and
 wait, ids that were given out, and deadlines. `handle_` methods change it at once. When the coordinator moves, this
-state is lost, and the new coordinator starts from the last recorded generation (see `classic_group`).
+state is lost, and the new coordinator starts from the last recorded generation (see `classic.group`).
 
 A group exists from its first record, or from the first JoinGroup to it. If a group has no members and no offsets, it is
 deleted at the next check for expired offsets.
@@ -35,31 +35,24 @@ from barnabas.protocol.messages.sync_group import SyncGroupRequest
 from barnabas.protocol.messages.txn_offset_commit import TxnOffsetCommitRequest
 from barnabas.replicated.answers import Decision, Waiter
 from barnabas.replicated.contact import CONTACT_SECONDS, HEARTBEAT_SECONDS
-from barnabas.replicated.groups import offsets_commit, offsets_expiry
-from barnabas.replicated.groups.classic_group import ClassicGroup
-from barnabas.replicated.groups.classic_join import ClassicJoins, Join, check_join, refusal
-from barnabas.replicated.groups.classic_members import ClassicMembers, left
-from barnabas.replicated.groups.classic_rebalance import (
-    AGAIN,
-    JOIN,
-    SESSION,
-    START,
-    SYNC,
-    DeadlineKey,
-    Rebalances,
-)
+from barnabas.replicated.groups.classic.group import ClassicGroup
+from barnabas.replicated.groups.classic.join import ClassicJoins, Join, check_join, refusal
+from barnabas.replicated.groups.classic.membership import ClassicMembers, left
+from barnabas.replicated.groups.classic.rebalance import AGAIN, JOIN, SESSION, START, SYNC, DeadlineKey, Rebalances
 from barnabas.replicated.groups.config import GroupConfig
-from barnabas.replicated.groups.consumer_context import MEMBER_SESSION, OF_MEMBER
-from barnabas.replicated.groups.consumer_group import ConsumerGroup
-from barnabas.replicated.groups.consumer_groups import DEADLINES as CONSUMER_DEADLINES
-from barnabas.replicated.groups.consumer_groups import ConsumerGroups
+from barnabas.replicated.groups.consumer.context import MEMBER_SESSION, OF_MEMBER
+from barnabas.replicated.groups.consumer.group import ConsumerGroup
+from barnabas.replicated.groups.consumer.groups import DEADLINES as CONSUMER_DEADLINES
+from barnabas.replicated.groups.consumer.groups import ConsumerGroups
 from barnabas.replicated.groups.deadlines import Deadlines
 from barnabas.replicated.groups.draft import Draft, answered
 from barnabas.replicated.groups.events import GroupListener, nobody_listens
 from barnabas.replicated.groups.group import Caller, Group
 from barnabas.replicated.groups.listing import describe_group, list_groups
-from barnabas.replicated.groups.offsets import Offsets
-from barnabas.replicated.groups.offsets_fetch import fetch_offsets
+from barnabas.replicated.groups.offsets import commit as offsets_commit
+from barnabas.replicated.groups.offsets import expiry
+from barnabas.replicated.groups.offsets.fetch import fetch_offsets
+from barnabas.replicated.groups.offsets.state import Offsets
 from barnabas.replicated.records import CoordinatorRecord, Record, TransactionEnd
 from barnabas.replicated.runtime import Result
 
@@ -212,7 +205,7 @@ class GroupCoordinator:
         if group is None:
             raise WireError(ErrorCode.GROUP_ID_NOT_FOUND)
         draft = Draft(now, now_ms, self._tell)
-        draft.answer(waiter, offsets_expiry.delete_offsets(request, group, self.offsets, draft))
+        draft.answer(waiter, expiry.delete_offsets(request, group, self.offsets, draft))
         return draft.decision()
 
     # Groups
@@ -234,7 +227,7 @@ class GroupCoordinator:
             try:
                 if group is None:
                     raise WireError(ErrorCode.GROUP_ID_NOT_FOUND)
-                offsets_expiry.delete_group(group, self.offsets, draft)
+                expiry.delete_group(group, self.offsets, draft)
             except WireError as refused:
                 error = refused.code
             results.append(DeleteGroupsResponse.DeletableGroupResult(group_id=group_id, error_code=error))
@@ -252,7 +245,7 @@ class GroupCoordinator:
         draft = Draft(now, now_ms, self._tell)
         if self._expiry_at <= now:
             self._expiry_at = now + self._config.retention_check_interval
-            offsets_expiry.expire(self.groups, self.offsets, self._config, draft)
+            expiry.expire(self.groups, self.offsets, self._config, draft)
             return draft.decision(atomic=False)
         key = self._deadlines.pop_due(now)
         group = None if key is None else self.groups.get(key[1])
@@ -281,7 +274,7 @@ class GroupCoordinator:
         draft = Draft(now, now_ms, self._tell)
         self.consumer.on_metadata(delta, image)
         deleted = delta.topics.deleted
-        offsets_expiry.forget_topics(((topic.name, topic.id) for topic in deleted.values()), self.offsets, draft)
+        expiry.forget_topics(((topic.name, topic.id) for topic in deleted.values()), self.offsets, draft)
         return draft.decision(atomic=False)
 
     # Replay, loading and closing

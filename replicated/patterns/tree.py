@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import Enum
 from typing import TypeAlias
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.replicated.patterns.charset import CharSet
 
 

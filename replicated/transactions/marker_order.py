@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Protocol
 
-from barnabas.protocol.dataclass import dataclass
 from barnabas.replicated.transactions.metadata import TopicPartition, TransactionMetadata, TransactionState
 
 

@@ -17,7 +17,7 @@ from typing import NamedTuple, TypeAlias
 from barnabas.client.tls.certificates import SERVER, Certificate
 from barnabas.client.tls.contexts import identify, trust
 from barnabas.client.tls.stores import Authorities, Identity
-from barnabas.server.certificate_names import distinguished_name, subject_of, user_name
+from barnabas.server.tls.principal_mapping import distinguished_name, subject_of, user_name
 from barnabas.server.tls.profile import ALLOW_DN, ALLOW_SAN, Profile
 
 

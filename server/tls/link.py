@@ -6,7 +6,7 @@ from typing import Final
 
 from barnabas.net.tls import TlsNetwork
 from barnabas.net.transport import BACKLOG, Listener, Network, Transport
-from barnabas.server.settings import Settings
+from barnabas.server.settings.settings import Settings
 from barnabas.server.tls.profile import Profile
 from barnabas.server.tls.renewal import RenewedContext
 

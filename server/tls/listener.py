@@ -11,16 +11,16 @@ import trio
 from barnabas.client.tls.certificates import read_certificate
 from barnabas.net.tls import SaidNothing, TlsTransport
 from barnabas.net.transport import Transport
-from barnabas.server.certificate_names import distinguished_name, subject_of, user_name
-from barnabas.server.complaints import Complaints
+from barnabas.server.authentication.principal import ANONYMOUS, Principal
 from barnabas.server.logging import get_logger
-from barnabas.server.principal import ANONYMOUS, Principal
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.monitoring.connection_warnings import Complaints
+from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.tls.fitness import out_of_date
+from barnabas.server.tls.principal_mapping import distinguished_name, subject_of, user_name
 from barnabas.server.tls.profile import CLIENT_AUTH, Profile
 from barnabas.server.tls.renewal import RenewedContext
 
-log = get_logger(__name__)
+log = get_logger("barnabas.server.tls.listener")
 
 _HANDSHAKE_SECONDS: Final = 60.0
 

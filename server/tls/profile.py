@@ -10,10 +10,10 @@ from barnabas.client.tls.certificates import CLIENT, SERVER
 from barnabas.client.tls.properties import INSTEAD_OF_FILES, NAMES, kafka_name, tls_settings
 from barnabas.client.tls.settings import TlsMistake
 from barnabas.client.tls.stores import is_store, shown
-from barnabas.server.certificate_names import parse_rules
-from barnabas.server.definitions import value_text
-from barnabas.server.endpoints import controller_listener_names, inter_broker_listener, security_protocol
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings.definitions import value_text
+from barnabas.server.settings.endpoints import controller_listener_names, inter_broker_listener, security_protocol
+from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.tls.principal_mapping import parse_rules
 
 CLIENT_AUTH: Final = "ssl.client.auth"
 ALLOW_DN: Final = "ssl.allow.dn.changes"

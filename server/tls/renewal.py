@@ -24,7 +24,7 @@ from barnabas.client.tls.ciphers import limit
 from barnabas.client.tls.contexts import identify, trust
 from barnabas.client.tls.stores import Authorities, Identity, files_of, read_authorities, read_identity
 from barnabas.server.logging import get_logger
-from barnabas.server.settings import SettingsError
+from barnabas.server.settings.settings import SettingsError
 from barnabas.server.tls.fitness import (
     Stores,
     handshake_error,
@@ -35,7 +35,7 @@ from barnabas.server.tls.fitness import (
 )
 from barnabas.server.tls.profile import Profile
 
-log = get_logger(__name__)
+log = get_logger("barnabas.server.tls.renewal")
 
 _CLIENT_CERTIFICATES: Final = {
     "none": ssl.CERT_NONE,

@@ -6,8 +6,7 @@ import threading
 
 import pytest
 
-from barnabas.client import blocking
-from barnabas.client.blocking import Admin, Consumer, Producer
+from barnabas.client.blocking import Admin, Consumer, Producer, clients
 from barnabas.testing import embedded
 
 pytestmark = pytest.mark.cluster
@@ -109,7 +108,7 @@ def test_a_producer_that_is_interrupted_in_send_goes_on(bootstrap, name):
 
 def test_a_client_that_is_interrupted_while_it_opens_ends(bootstrap, on_signal, monkeypatch):
     main, was_interrupted, threads = threading.get_ident(), threading.Event(), []
-    make = blocking.AsyncAdmin
+    make = clients.AsyncAdmin
 
     def interrupt():
         was_interrupted.set()
@@ -121,7 +120,7 @@ def test_a_client_that_is_interrupted_while_it_opens_ends(bootstrap, on_signal, 
         was_interrupted.wait()
         return make(address)
 
-    monkeypatch.setattr(blocking, "AsyncAdmin", make_slowly)
+    monkeypatch.setattr(clients, "AsyncAdmin", make_slowly)
     on_signal(interrupt)
     with pytest.raises(KeyboardInterrupt):
         Admin(bootstrap).open()

@@ -14,7 +14,7 @@ import pytest
 import trio
 
 from barnabas.broker.process import BrokerHandle
-from barnabas.client.connection import ConnectionLost
+from barnabas.client.network.connection import ConnectionLost
 from barnabas.protocol.messages.describe_quorum import DescribeQuorumRequest
 from barnabas.server.environment import Environment
 from in_process import READY_SECONDS, BreakableDisk, InProcessCluster, Node, in_process_cluster

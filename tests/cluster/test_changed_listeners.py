@@ -11,7 +11,7 @@ from typing import Any
 import trio
 import trustme
 
-from barnabas.client.connection import ConnectionLost, connect
+from barnabas.client.network.connection import ConnectionLost, connect
 from barnabas.metadata.configs import AlterOperation
 from barnabas.net.tls import TlsNetwork
 from barnabas.net.transport import Network

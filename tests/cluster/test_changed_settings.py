@@ -13,7 +13,7 @@ import pytest
 from barnabas.client.admin import BROKER
 from barnabas.client.blocking import Admin
 from barnabas.metadata.topic_configs import topic_configs
-from barnabas.server.definitions import node_definitions, value_text
+from barnabas.server.settings.definitions import node_definitions, value_text
 from barnabas.testing import embedded
 from command_harness import run_here
 from waiting import eventually

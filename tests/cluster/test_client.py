@@ -11,8 +11,8 @@ import trio
 from barnabas.client import Admin, Consumer, NewTopic, Producer
 from barnabas.client.admin import BROKER, TOPIC, CreatedTopic, TopicDescription
 from barnabas.client.cluster import Cluster as ClusterView
+from barnabas.client.consumer.fetcher import ConsumerRecord
 from barnabas.client.errors import BrokerError
-from barnabas.client.fetching import ConsumerRecord
 from barnabas.client.offsets import ListedOffset
 from barnabas.client.producer import Acks, CompressionName
 from barnabas.protocol.api_keys import ApiKey

@@ -6,7 +6,7 @@ import pytest
 import trio
 
 from barnabas.client import Consumer
-from barnabas.client.groups.membership import GroupProtocol
+from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.testing.processes import Cluster
 from client_suite import PARTITIONS, Member, new_topic, settled, unique
 

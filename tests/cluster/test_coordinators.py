@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from barnabas.broker.shards.coordinators import partition_of
+from barnabas.broker.coordinators.coordinators import partition_of
 from barnabas.testing import cluster, embedded
 from barnabas.testing.processes import Cluster
 from load import Load, create_topic, wait_for_isr

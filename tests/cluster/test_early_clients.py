@@ -18,8 +18,8 @@ from confluent_kafka.admin import NewTopic as ConfluentTopic
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer
 from kafka.admin import NewTopic as PythonTopic
 
-from barnabas.client import blocking
 from barnabas.client.admin_types import NewTopic
+from barnabas.client.blocking import clients
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
@@ -102,11 +102,11 @@ def with_aiokafka(bootstrap: str) -> bytes | None:
 
 
 def with_our_own(bootstrap: str) -> bytes | None:
-    with blocking.Admin(bootstrap) as admin:
+    with clients.Admin(bootstrap) as admin:
         admin.call(lambda each: each.create_topics([NewTopic(TOPIC, 1, REPLICAS)]))
-    with blocking.Producer(bootstrap) as producer:
+    with clients.Producer(bootstrap) as producer:
         producer.send(TOPIC, b"v")
-    with blocking.Consumer(bootstrap, group="g", topics=TOPIC, auto_offset_reset="earliest") as consumer:
+    with clients.Consumer(bootstrap, group="g", topics=TOPIC, auto_offset_reset="earliest") as consumer:
         return next(iter(consumer)).value
 
 

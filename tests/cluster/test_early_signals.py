@@ -77,7 +77,7 @@ import os, signal, sys, time
 from functools import partial
 import trio
 from barnabas.server.process import run_process
-from barnabas.server.settings import Settings
+from barnabas.server.settings.settings import Settings
 
 async def main(process):
     process.may_end_at_once = lambda: {starting}

@@ -26,7 +26,7 @@ from barnabas.registry.process import run_registry
 from barnabas.registry.settings import RegistrySettings
 from barnabas.server.environment import Environment, wall_clock_ms
 from barnabas.server.process import StopRequest
-from barnabas.server.settings import Settings
+from barnabas.server.settings.settings import Settings
 from in_process import until
 
 pytestmark = pytest.mark.cluster

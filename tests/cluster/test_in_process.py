@@ -26,7 +26,7 @@ from barnabas.protocol.messages.produce import ProduceResponse
 from barnabas.protocol.messages.share_fetch import ShareFetchRequest
 from barnabas.server.environment import Environment
 from barnabas.server.failure import NodeFailure
-from barnabas.server.settings import Settings
+from barnabas.server.settings.settings import Settings
 from in_process import (
     CLUSTER_ID,
     READY_SECONDS,

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from barnabas.cli.kafka_tools.command import PROGRAMS, main
-from barnabas.server.authorization import STANDARD
+from barnabas.server.authorization.setup import STANDARD
 from barnabas.testing import cluster
 from command_harness import run_here
 from kafka_options import OPTIONS, REFUSED

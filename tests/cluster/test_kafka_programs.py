@@ -15,8 +15,8 @@ from barnabas.cli.failures import CommandError
 from barnabas.cli.kafka_tools.acls import acls
 from barnabas.cli.kafka_tools.command import main
 from barnabas.cli.kafka_tools.configs import configs
-from barnabas.server.authorization import STANDARD
-from barnabas.storage.checkpoint import MetaProperties
+from barnabas.server.authorization.setup import STANDARD
+from barnabas.storage.disk.checkpoint import MetaProperties
 from command_harness import run_here
 from waiting import eventually
 

@@ -10,14 +10,14 @@ import aiokafka
 import kafka
 import pytest
 
-from barnabas.cli.security_properties import security_settings
-from barnabas.client import blocking
+from barnabas.cli.connection.security_properties import security_settings
+from barnabas.client.authentication.sasl import SaslError
+from barnabas.client.blocking import clients
 from barnabas.client.errors import AuthenticationFailed
-from barnabas.client.sasl import SaslError
 from barnabas.client.security import SecuritySettings, security_of
-from barnabas.server.login import Logins
-from barnabas.server.sasl import LoginRefused
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.authentication.login import Logins
+from barnabas.server.authentication.sasl import LoginRefused
+from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.testing import embedded
 from kerberos import REALM, Kerberos, broker_settings, missing, running_kerberos
 from waiting import SECONDS
@@ -54,7 +54,7 @@ def alice(realm: Kerberos) -> Path:
 
 def send(bootstrap: str, **more: str) -> int:
     settings: SecuritySettings = {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "GSSAPI", **more}  # type: ignore[typeddict-item]
-    with blocking.Producer(bootstrap, **settings) as producer:
+    with clients.Producer(bootstrap, **settings) as producer:
         return producer.send("t", b"1").offset
 
 

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 import pytest
 import trio
 
-from barnabas.cli.voters import add_voter, remove_voter
+from barnabas.cli.cluster.voters import add_voter, remove_voter
 from barnabas.client.admin import Admin
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster, ClusterNode

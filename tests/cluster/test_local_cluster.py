@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.access import DEFAULT_BOOTSTRAP, Asked, resolve
+from barnabas.cli.connection.access import DEFAULT_BOOTSTRAP, Asked, resolve
 from barnabas.cli.failures import UsageError
 from barnabas.testing import cluster
 from command_harness import run_here

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 import trio
 
-from barnabas.cli.voters import add_voter
+from barnabas.cli.cluster.voters import add_voter
 from barnabas.client.admin import Admin
-from barnabas.server.format import format_directory
+from barnabas.server.startup.format import format_directory
 from in_process import CLUSTER_ID, READY_SECONDS, InProcessCluster, Node, in_process_cluster, until
 
 pytestmark = pytest.mark.cluster

@@ -14,11 +14,11 @@ from prometheus_client import Metric
 from prometheus_client.parser import text_string_to_metric_families
 
 from barnabas.client.cluster import Cluster as ClientCluster
-from barnabas.registry.log_reader import LogReader
-from barnabas.registry.metrics import RequestStatistics, add_registry_metrics
+from barnabas.registry.log.reader import LogReader
+from barnabas.registry.rest.metrics import RequestStatistics, add_registry_metrics
 from barnabas.registry.state import State
-from barnabas.server.metrics import Metrics
-from barnabas.server.probes import CollectorPauses, LoopDelay, add_probe_metrics
+from barnabas.server.monitoring.metrics import Metrics
+from barnabas.server.monitoring.probes import CollectorPauses, LoopDelay, add_probe_metrics
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster, ClusterNode
 from load import SETTLE_SECONDS, create_topic, leader_of, read_all, wait_for_isr

@@ -20,9 +20,9 @@ from barnabas.client import Acl, AclOperation, AclResource, NewTopic
 from barnabas.client.blocking import Admin
 from barnabas.client.config_kinds import BROKER, TOPIC
 from barnabas.protocol.acls import ANYTHING, CLUSTER_NAME, EVERYBODY
-from barnabas.server.authorization import STANDARD
-from barnabas.server.connection import Connection
-from barnabas.server.dispatch import Request
+from barnabas.server.authorization.setup import STANDARD
+from barnabas.server.requests.connection import Connection
+from barnabas.server.requests.dispatch import Request
 from barnabas.testing import cluster, embedded
 from barnabas.testing.processes import ClusterNode
 from mutated_requests import BY_BROKERS, BY_CONTROLLERS, logs_in, send_mutated

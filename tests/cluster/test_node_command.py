@@ -14,7 +14,7 @@ import pytest
 import forked
 from barnabas.cli.dev.layout import Layout, NodeSpec
 from barnabas.cli.dev.probe import probe_ready
-from barnabas.cli.metadata_files import MetadataFiles
+from barnabas.cli.metadata.files import MetadataFiles
 from barnabas.testing.processes import free_base_port
 from command_harness import Result, Run, run_command
 from dev_harness import COMMAND, SECONDS, Dev, node

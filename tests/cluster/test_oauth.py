@@ -15,10 +15,11 @@ import pytest
 import trio
 import trio.lowlevel
 
-from barnabas.client import Consumer, Producer, blocking
+from barnabas.client import Consumer, Producer
+from barnabas.client.authentication.token_endpoint import ALLOWED
+from barnabas.client.blocking import clients
 from barnabas.client.errors import AuthenticationFailed, ClientError, ConfigurationError
 from barnabas.client.security import SecuritySettings
-from barnabas.client.web import ALLOWED
 from barnabas.testing import embedded
 from token_issuer import AUDIENCE, ISSUER, Issuer, running_issuer
 from waiting import SECONDS
@@ -60,7 +61,7 @@ def with_token(token: Callable[[], Any]) -> SecuritySettings:
 
 
 def send(bootstrap: str, security: SecuritySettings) -> int:
-    with blocking.Producer(bootstrap, request_timeout=10, **security) as producer:
+    with clients.Producer(bootstrap, request_timeout=10, **security) as producer:
         return producer.send("t", b"1").offset
 
 

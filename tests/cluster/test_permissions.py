@@ -31,7 +31,7 @@ from barnabas.client import (
 from barnabas.client.errors import AuthenticationFailed
 from barnabas.client.security import SecuritySettings
 from barnabas.protocol.errors import ErrorCode
-from barnabas.server.authorization import STANDARD
+from barnabas.server.authorization.setup import STANDARD
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
 from waiting import SECONDS, eventually

@@ -15,7 +15,7 @@ import pytest
 import trustme
 
 from barnabas.cli.secure.local import access_in
-from barnabas.server.properties import read_properties
+from barnabas.server.settings.properties import read_properties
 from barnabas.testing.ports import free_base_port
 from barnabas.testing.running import Kafka
 from dev_harness import Dev

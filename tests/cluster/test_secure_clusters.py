@@ -16,8 +16,8 @@ import trio
 import tls
 from barnabas.cli.doctor.security import ask_certificate_end
 from barnabas.cli.secure.access import ClientAccess
-from barnabas.client import blocking
-from barnabas.client.delegation_tokens_admin import DelegationToken
+from barnabas.client.admin.delegation_tokens import DelegationToken
+from barnabas.client.blocking import clients
 from barnabas.client.errors import AuthenticationFailed, BrokerError, ClientError
 from barnabas.client.security import SecuritySettings
 from barnabas.net.addresses import parse_host_port
@@ -33,7 +33,7 @@ def access() -> Iterator[ClientAccess]:
 
 
 def test_our_client(access: ClientAccess) -> None:
-    with blocking.Producer(access.bootstrap, **access.barnabas) as producer:
+    with clients.Producer(access.bootstrap, **access.barnabas) as producer:
         assert producer.send("ours", b"1").offset == 0
 
 
@@ -60,7 +60,7 @@ def test_aiokafka(access: ClientAccess) -> None:
 def test_others_are_not_let_in(access: ClientAccess) -> None:
     for settings in ({}, {**access.barnabas, "sasl_password": "wrong"}):
         with (
-            blocking.Producer(access.bootstrap, request_timeout=2, delivery_timeout=2, **settings) as producer,
+            clients.Producer(access.bootstrap, request_timeout=2, delivery_timeout=2, **settings) as producer,
             pytest.raises(ClientError),
         ):
             producer.send("t", b"1")
@@ -79,7 +79,7 @@ def test_a_certificate_that_has_ended(tmp_path: Path) -> None:
     }
     with embedded(overrides=settings) as bootstrap:
         secure: SecuritySettings = {"security_protocol": "SSL", "ssl_cafile": str(authority)}
-        with blocking.Producer(bootstrap, **secure) as producer, pytest.raises(AuthenticationFailed, match="expired"):
+        with clients.Producer(bootstrap, **secure) as producer, pytest.raises(AuthenticationFailed, match="expired"):
             producer.send("t", b"1")
         with pytest.raises(confluent_kafka.KafkaException):
             confluent_kafka.Consumer(
@@ -96,7 +96,7 @@ def test_a_certificate_that_has_ended(tmp_path: Path) -> None:
 
 def test_a_program_logs_in_with_a_delegation_token() -> None:
     with embedded(secure=True, overrides={"delegation.token.secret.key": "tests"}) as access:
-        with blocking.Admin(access.bootstrap, **access.barnabas) as admin:
+        with clients.Admin(access.bootstrap, **access.barnabas) as admin:
             token = admin.call(lambda admin: admin.create_delegation_token(lifetime=600))
 
             def known() -> list[DelegationToken]:
@@ -109,16 +109,16 @@ def test_a_program_logs_in_with_a_delegation_token() -> None:
                 "sasl_password": token.password,
                 "sasl_tokenauth": True,
             }
-            with blocking.Producer(access.bootstrap, **settings) as producer:
+            with clients.Producer(access.bootstrap, **settings) as producer:
                 assert producer.send("t", b"1").offset == 0
             with (
-                blocking.Admin(access.bootstrap, **settings) as other,
+                clients.Admin(access.bootstrap, **settings) as other,
                 pytest.raises(BrokerError, match="DELEGATION_TOKEN_REQUEST_NOT_ALLOWED"),
             ):
                 other.call(lambda admin: admin.create_delegation_token())
             admin.call(lambda admin: admin.end_delegation_token(token.password))
             eventually(lambda: not known(), "the broker knows that the token has ended")
-        with blocking.Admin(access.bootstrap, **settings) as ended, pytest.raises(AuthenticationFailed):
+        with clients.Admin(access.bootstrap, **settings) as ended, pytest.raises(AuthenticationFailed):
             ended.call(lambda admin: admin.list_topics())
 
 
@@ -127,7 +127,7 @@ def test_a_directory_keeps_its_user(tmp_path: Path) -> None:
     for start in range(2):
         with cluster(brokers=2, controllers=1, secure=True, directory=tmp_path, base_port=port) as running:
             passwords.add(running.access.password)
-            with blocking.Producer(running.bootstrap, **running.access.barnabas) as producer:
+            with clients.Producer(running.bootstrap, **running.access.barnabas) as producer:
                 producer.send("t", b"1")
             if start == 0:  # later, the logs also tell of the stop
                 assert not [node.log for node in running.nodes if '"level": "warning"' in node.log.read_text()]

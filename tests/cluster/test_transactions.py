@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from confluent_kafka import KafkaError, KafkaException, Producer
 
-from barnabas.broker.shards.coordinators import partition_of
+from barnabas.broker.coordinators.coordinators import partition_of
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
 from load import SETTLE_SECONDS, Load, create_topic, leader_of, wait_for_isr

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from barnabas.server.authorization import STANDARD
+from barnabas.server.authorization.setup import STANDARD
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
 from kafka_tools import Tools

@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
-from barnabas.storage.checkpoint import CLEAN_SHUTDOWN, CLEANER_OFFSETS, PARTITION_METADATA, parse_offsets
+from barnabas.storage.disk.checkpoint import CLEAN_SHUTDOWN, CLEANER_OFFSETS, PARTITION_METADATA, parse_offsets
 from kafka_tools import Tools
 from load import SETTLE_SECONDS, create_topic, leader_of, wait_until_led
 from one_broker import OneBroker

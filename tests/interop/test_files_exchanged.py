@@ -19,11 +19,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
 from barnabas.protocol.record_builder import BatchBuilder
-from barnabas.storage.checkpoint import (
-    CLEAN_SHUTDOWN,
-    PARTITION_METADATA,
-    format_clean_shutdown,
-)
+from barnabas.storage.disk.checkpoint import CLEAN_SHUTDOWN, PARTITION_METADATA, format_clean_shutdown
 from load import SETTLE_SECONDS, create_topic, leader_of, read_all
 from one_broker import OneBroker
 from waiting import eventually

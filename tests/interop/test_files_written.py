@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 
-from barnabas.storage.checkpoint import (
+from barnabas.storage.disk.checkpoint import (
     CLEAN_SHUTDOWN,
     HIGH_WATERMARKS,
     LOG_START_OFFSETS,
@@ -23,7 +23,7 @@ from barnabas.storage.checkpoint import (
     RECOVERY_POINTS,
     parse_offsets,
 )
-from barnabas.storage.leader_epoch import FILE_NAME as LEADER_EPOCHS
+from barnabas.storage.log.leader_epochs import FILE_NAME as LEADER_EPOCHS
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
 from kafka_tools import Tools

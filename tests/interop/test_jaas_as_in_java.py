@@ -6,8 +6,8 @@ import subprocess
 import pytest
 
 import apache_kafka
-from barnabas.client.jaas import parse_jaas
-from barnabas.client.jaas_file import JAAS_FILE, jaas_section
+from barnabas.client.authentication.jaas import parse_jaas
+from barnabas.client.authentication.jaas_file import JAAS_FILE, jaas_section
 
 JUDGE = """
 import java.nio.file.*;

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 import pytest
 
 from barnabas.client.blocking import Consumer
-from barnabas.server.authorization import STANDARD
+from barnabas.server.authorization.setup import STANDARD
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
 from kafka_options import OPTIONS

@@ -11,9 +11,9 @@ import pytest
 import apache_kafka
 import kerberos
 from barnabas.cli.secure.access import ClientAccess
-from barnabas.client import blocking
-from barnabas.client.web import ALLOWED
-from barnabas.server.login import Login
+from barnabas.client.authentication.token_endpoint import ALLOWED
+from barnabas.client.blocking import clients
+from barnabas.server.authentication.login import Login
 from barnabas.testing import embedded
 from token_issuer import AUDIENCE, ISSUER, Issuer, running_issuer
 
@@ -108,7 +108,7 @@ def test_a_delegation_token(secure: ClientAccess, tmp_path: Path) -> None:
     command = apache_kafka.java("org.apache.kafka.tools.DelegationTokenCommand", *arguments, "-1")
     made = subprocess.run(command, capture_output=True, text=True, timeout=SECONDS, check=False)
     assert made.returncode == 0, made.stderr
-    with blocking.Admin(secure.bootstrap, **secure.barnabas) as admin:
+    with clients.Admin(secure.bootstrap, **secure.barnabas) as admin:
         [token] = admin.call(lambda admin: admin.describe_delegation_tokens())
     assert token.password in made.stdout
     text = secure.properties.replace('username="admin"', f'tokenauth="true" username="{token.id}"')

@@ -18,7 +18,7 @@ from tests.simulation.invariants_metadata import NO_LEADER
 from tests.simulation.workload_balancer import CORDONED, INTERVAL, PAUSE
 
 from barnabas.client.admin import BROKER, Admin
-from barnabas.controller.balancer import BALANCED
+from barnabas.controller.partitions.balancer import BALANCED
 
 if TYPE_CHECKING:
     from tests.simulation.workload import Workload

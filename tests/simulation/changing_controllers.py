@@ -17,7 +17,7 @@ from tests.simulation.anatomy import newest_image_of, quorum_of
 from tests.simulation.cluster import CONTROLLER_PORT, Cluster, Node, Violation
 from tests.simulation.scripted import Sends, play, until
 
-from barnabas.cli.voters import add_voter, remove_voter
+from barnabas.cli.cluster.voters import add_voter, remove_voter
 from barnabas.client.admin import Admin
 from barnabas.client.admin_types import NewTopic
 from barnabas.client.errors import ClientError

@@ -33,7 +33,7 @@ from barnabas.protocol.messages.offset_for_leader_epoch import (
 )
 from barnabas.protocol.messages.produce import ProduceResponse
 from barnabas.protocol.messages.sync_group import SyncGroupRequest, SyncGroupResponse
-from barnabas.server.dispatch import Request
+from barnabas.server.requests.dispatch import Request
 from fake_brokers import FIRST_PORT, FakeCluster, FakePartition, topic_id_of
 from fake_group import FakeGroup
 from kafka_releases import EVERY

@@ -11,7 +11,7 @@ from tests.simulation.client_brokers import UnkindBrokers
 from barnabas.client import ClientError, Producer
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import TimedOut
-from barnabas.client.transactions import ProducerFenced, TransactionAborted
+from barnabas.client.producer.transactions import ProducerFenced, TransactionAborted
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.add_partitions_to_txn import AddPartitionsToTxnRequest, AddPartitionsToTxnResponse

@@ -22,9 +22,9 @@ from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.net.memory import MemoryNetwork, MemoryTransport
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
 from barnabas.server.environment import Environment
-from barnabas.server.log_dirs import log_directories
 from barnabas.server.process import StopRequest
-from barnabas.server.settings import Settings
+from barnabas.server.settings.log_dirs import log_directories
+from barnabas.server.settings.settings import Settings
 
 T = TypeVar("T")
 

@@ -21,8 +21,8 @@ from random import Random
 from typing import Any, Final
 from weakref import WeakSet
 
-from barnabas.storage import disk as storage
-from barnabas.storage.disk import Buffer, Entry, StorageError
+from barnabas.storage.disk import disk as storage
+from barnabas.storage.disk.disk import Buffer, Entry, StorageError
 
 SECTOR: Final = 512
 """Bytes: what is written at once, whole or not at all, where writes are lost out of order."""

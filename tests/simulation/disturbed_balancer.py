@@ -22,7 +22,7 @@ from barnabas.client.admin import BROKER, Admin
 from barnabas.client.admin_types import NewTopic
 from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.client.producer import Producer
-from barnabas.controller.balancer import BALANCED
+from barnabas.controller.partitions.balancer import BALANCED
 
 TOPIC: Final = "t"
 _ASSIGNMENTS: Final = ((1, 2), (2, 3), (3, 4), (4, 1))

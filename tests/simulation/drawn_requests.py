@@ -11,7 +11,7 @@ from barnabas.protocol.message import Struct
 from barnabas.protocol.messages import request_class
 from barnabas.protocol.record_builder import build_batch
 from barnabas.protocol.types import ZERO_UUID
-from barnabas.server.apis import APIS
+from barnabas.server.requests.apis import APIS
 
 _CHOICES: Final[dict[str, Sequence[Any]]] = {
     "acks": (1,),

@@ -15,7 +15,7 @@ import trio
 from tests.simulation.cluster import BROKER_PORT, Cluster, Node, Violation
 from tests.simulation.scripted import Sends, play, until
 
-from barnabas.client.connection import ConnectionLost, connect
+from barnabas.client.network.connection import ConnectionLost, connect
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
 
 SERVED_SECONDS: Final = 3.0

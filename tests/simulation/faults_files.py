@@ -16,7 +16,7 @@ from tests.simulation.cluster import Node
 from tests.simulation.disk import Folder, Inode
 from tests.simulation.faults import Fault, Nemesis
 
-from barnabas.storage.checkpoint import (
+from barnabas.storage.disk.checkpoint import (
     CLEAN_SHUTDOWN,
     HIGH_WATERMARKS,
     LOG_START_OFFSETS,

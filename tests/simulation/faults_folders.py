@@ -11,8 +11,8 @@ from tests.simulation.faults import Fault, Nemesis
 from tests.simulation.faults_files import down
 from tests.simulation.faults_restarts import is_ready, until
 
-from barnabas.storage.checkpoint import PARTITION_METADATA, format_partition_metadata
-from barnabas.storage.folder_names import partition_of
+from barnabas.storage.disk.checkpoint import PARTITION_METADATA, format_partition_metadata
+from barnabas.storage.disk.folder_names import partition_of
 
 _PATIENCE: Final = 20.0
 """Seconds in which a broker starts, or else nothing is looked at."""

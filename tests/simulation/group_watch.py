@@ -12,8 +12,8 @@ from tests.simulation.cluster import Cluster
 from tests.simulation.history import Place
 from tests.simulation.history_groups import GroupHistory, Seat
 
-from barnabas.broker.shards.coordinators import partition_of
-from barnabas.broker.shards.internal_topics import OFFSETS_TOPIC
+from barnabas.broker.coordinators.coordinators import partition_of
+from barnabas.broker.topics.internal_topics import OFFSETS_TOPIC
 from barnabas.client.consumer import Consumer
 from barnabas.client.coordinator import Coordinator
 from barnabas.protocol.errors import ErrorCode

@@ -19,8 +19,8 @@ from tests.simulation.permissions import guarded_settings, insist, logged_in
 from tests.simulation.raw_client import RawClient
 from tests.simulation.scripted import play, until
 
-from barnabas.client.acls_admin import Acl, AclOperation, AclPattern, AclResource
 from barnabas.client.admin import Admin, NewTopic
+from barnabas.client.admin.acls import Acl, AclOperation, AclPattern, AclResource
 from barnabas.metadata.records import ResourceType
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode

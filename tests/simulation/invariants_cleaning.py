@@ -35,9 +35,9 @@ from tests.simulation.workload_cleaning import KEYED, POLICY
 from tests.simulation.workload_trimming import Deletions
 
 from barnabas.protocol.record_batch import ControlType, RecordBatch, control_type
-from barnabas.storage.deferred import Removal
-from barnabas.storage.log import PartitionLog
-from barnabas.storage.segment import Segment
+from barnabas.storage.log.deferred import Removal
+from barnabas.storage.log.partition_log import PartitionLog
+from barnabas.storage.segments.segment import Segment
 
 _RARE_MS: Final = 86_400_000
 """Segments that get records for longer are seldom complete within a run, so their logs are seldom cleaned."""

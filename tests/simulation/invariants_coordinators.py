@@ -22,8 +22,8 @@ from tests.simulation.history import Place
 
 from barnabas.client.groups.subscriptions import decode_assignment, decode_subscription
 from barnabas.protocol.messages.group_metadata_value import GroupMetadataValue
-from barnabas.replicated.groups.classic_group import ClassicGroup
-from barnabas.replicated.groups.consumer_group import ConsumerGroup, each_partition
+from barnabas.replicated.groups.classic.group import ClassicGroup
+from barnabas.replicated.groups.consumer.group import ConsumerGroup, each_partition
 from barnabas.replicated.transactions.metadata import TransactionState
 
 _COOPERATIVE: Final = "cooperative-sticky"

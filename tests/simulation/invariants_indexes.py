@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 from tests.simulation.cluster import Violation
 
 from barnabas.protocol.record_batch import BATCH_OVERHEAD, ControlType, RecordBatch, control_type
-from barnabas.storage import scan
+from barnabas.storage.segments import scan
 
 
 class Ended(NamedTuple):

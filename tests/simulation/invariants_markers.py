@@ -22,8 +22,8 @@ from typing import Any, NamedTuple
 from tests.simulation.cluster import Violation
 
 from barnabas.protocol.record_batch import ControlType, RecordBatch, control_type
-from barnabas.storage.log import PartitionLog
-from barnabas.storage.transaction_index import AbortedTransaction
+from barnabas.storage.log.partition_log import PartitionLog
+from barnabas.storage.segments.transaction_index import AbortedTransaction
 
 
 class Marker(NamedTuple):

@@ -18,7 +18,7 @@ from tests.simulation.anatomy import image_of, replicas_of
 from tests.simulation.cluster import Cluster, Node, Violation
 from tests.simulation.history import Place
 
-from barnabas.broker.replication_throttle import FOLLOWER_RATE
+from barnabas.broker.fetch.replication_throttle import FOLLOWER_RATE
 
 Plans = Mapping[Place, set[frozenset[int]]]
 

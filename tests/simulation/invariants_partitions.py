@@ -32,11 +32,11 @@ from tests.simulation.invariants_unclean import UncleanElections
 from tests.simulation.releases import Release
 
 OFFSETS: Final = (
-    ("broker.partition_follower", "FollowerRole", "high_watermark"),
-    ("broker.partition_leader", "LeaderRole", "high_watermark"),
-    ("storage.log", "PartitionLog", "log_end_offset"),
-    ("storage.log", "PartitionLog", "log_start_offset"),
-    ("storage.log", "PartitionLog", "generation"),
+    ("broker.partitions.follower", "FollowerRole", "high_watermark"),
+    ("broker.partitions.leader", "LeaderRole", "high_watermark"),
+    ("storage.log.partition_log", "PartitionLog", "log_end_offset"),
+    ("storage.log.partition_log", "PartitionLog", "log_start_offset"),
+    ("storage.log.partition_log", "PartitionLog", "generation"),
 )
 """The attributes in which a replica's offsets are kept: modules, classes, names."""
 

@@ -20,7 +20,7 @@ from tests.simulation.cluster import Cluster, Node, Violation
 from tests.simulation.disk import SimulatedFile
 from tests.simulation.pauses import HOST
 
-from barnabas.storage.segment import DELETED_SUFFIX
+from barnabas.storage.segments.segment import DELETED_SUFFIX
 
 OTHERS: Final = 30
 """How many files that belong to no log a node may have open at once, besides those of the segments that the cleaner is

@@ -22,7 +22,7 @@ from tests.simulation.losses import Loss, Losses
 
 from barnabas.metadata.records import LeaderRecoveryState
 from barnabas.metadata.topic_configs import UNCLEAN_LEADER_ELECTION_ENABLE
-from barnabas.storage.log import PartitionLog
+from barnabas.storage.log.partition_log import PartitionLog
 
 Key = tuple[bytes, int]
 NO_LEADER: Final = -1

@@ -15,15 +15,15 @@ import trio
 from tests.simulation.cluster import Cluster, Violation
 from tests.simulation.scripted import play, until
 
-from barnabas.client import authentication
 from barnabas.client.admin import Admin
+from barnabas.client.admin.delegation_tokens import DelegationToken
+from barnabas.client.authentication import handshake
 from barnabas.client.cluster import Cluster as ClientCluster
-from barnabas.client.delegation_tokens_admin import DelegationToken
 from barnabas.client.errors import AuthenticationFailed, BrokerError, ClientError
 from barnabas.client.producer import Producer
 from barnabas.client.security import SecuritySettings
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError
-from barnabas.server.login import Login
+from barnabas.server.authentication.login import Login
 
 _JAAS: Final = 'PlainLoginModule required username="node" password="n" user_node="n" user_ops="o";'
 _LIFETIME_MS: Final = 2000
@@ -76,7 +76,7 @@ def run_seed(seed: int) -> None:
         if late:
             raise Violation(f"somebody was turned away: {late[0]}")
 
-    with mock.patch.object(Login, "check", watch), mock.patch.object(authentication, "_RANDOM", rng):
+    with mock.patch.object(Login, "check", watch), mock.patch.object(handshake, "_RANDOM", rng):
         play(seed, script, controllers=3, brokers=3, settings=_SETTINGS)
 
 

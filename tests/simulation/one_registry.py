@@ -17,16 +17,16 @@ from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import TimedOut
 from barnabas.client.producer import Producer
-from barnabas.registry.decision import Decision
-from barnabas.registry.deletion import delete_subject
+from barnabas.registry.decisions.decision import Decision
+from barnabas.registry.decisions.deletion import delete_subject
+from barnabas.registry.decisions.registration import Registration, register
 from barnabas.registry.errors import RegistryError
 from barnabas.registry.formats.library import Library
-from barnabas.registry.log_reader import LogReader
-from barnabas.registry.log_writer import LogWriter
+from barnabas.registry.log.reader import LogReader
+from barnabas.registry.log.writer import LogWriter
 from barnabas.registry.long_work import LONG
 from barnabas.registry.process import ensure_topic
 from barnabas.registry.records import Reference, Schema, SchemaVersion
-from barnabas.registry.registration import Registration, register
 from barnabas.registry.settings import RegistrySettings
 from barnabas.registry.state import State
 from barnabas.registry.subjects import Subject

@@ -17,14 +17,14 @@ from tests.simulation.cluster import Cluster, Violation
 from tests.simulation.logins import kill_nodes
 from tests.simulation.scripted import play, until
 
-from barnabas.client.acls_admin import Acl, AclFilter, AclOperation, AclResource
 from barnabas.client.admin import Admin, NewTopic
+from barnabas.client.admin.acls import Acl, AclFilter, AclOperation, AclResource
 from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.producer import Producer
 from barnabas.protocol.errors import ErrorCode
-from barnabas.server.authorization import STANDARD
+from barnabas.server.authorization.setup import STANDARD
 
 _TOPIC: Final = "guarded"
 _PATIENCE: Final = 30.0

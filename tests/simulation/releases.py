@@ -22,8 +22,14 @@ from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.records import decode_record, encode_record
 from barnabas.raft.voters import VoterSet
 from barnabas.server.failure import NodeFailure
-from barnabas.server.format import format_directory
-from barnabas.server.settings import Settings
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.format import format_directory
+
+_FORMER_NAMES = {
+    "broker.partitions.follower": "broker.partition_follower",
+    "broker.partitions.leader": "broker.partition_leader",
+    "storage.log.partition_log": "storage.log",
+}
 
 
 class Release:
@@ -35,7 +41,7 @@ class Release:
         return "this release"
 
     def module(self, name: str) -> Any:
-        """A module of the package, such as `storage.log`."""
+        """A module of the package, such as `storage.log.partition_log`."""
         return import_module(f"barnabas.{name}")
 
     def disk(self, platter: Platter, directory: str) -> SimulatedDisk:
@@ -78,7 +84,7 @@ class PreviousRelease(Release):
         return "the release before"
 
     def module(self, name: str) -> Any:
-        return before(name)
+        return before(_FORMER_NAMES[name])
 
     def disk(self, platter: Platter, directory: str) -> SimulatedDisk:
         return SimulatedDisk(platter, directory, before("storage.disk"))

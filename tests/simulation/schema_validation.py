@@ -23,8 +23,8 @@ from barnabas.client.consumer import Consumer
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.producer import Producer
 from barnabas.protocol.errors import ErrorCode
-from barnabas.registry.rest import handler
-from barnabas.server.http import HttpServer
+from barnabas.registry.rest.http import handler
+from barnabas.server.http.server import HttpServer
 
 _HOST: Final = "client-1"
 _PORT: Final = 8081

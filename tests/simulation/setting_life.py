@@ -22,9 +22,9 @@ from barnabas.client.admin_types import NewTopic
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import BrokerError
 from barnabas.client.producer import Producer
-from barnabas.server.node_checks import check_node
-from barnabas.server.role_settings import parts_of
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings.roles import parts_of
+from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.startup.node_checks import check_node
 
 ONE_BROKER: Final[Mapping[str, object]] = {
     "http.listener": "none",

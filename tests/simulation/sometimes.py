@@ -14,37 +14,39 @@ from functools import wraps
 from typing import Any, Final, TypeAlias
 from unittest import mock
 
-from barnabas.broker.fetch_session import FetchSessionCache
-from barnabas.broker.partition import Partition
-from barnabas.broker.partition_follower import FollowerRole
-from barnabas.broker.partition_leader import LeaderRole
-from barnabas.broker.pending_fetch import PendingFetch
-from barnabas.broker.replica_manager import ReplicaManager
-from barnabas.broker.shards.shard import Shard
-from barnabas.client.batcher import Batcher
-from barnabas.client.transactions import ProducerFenced, Transactions
-from barnabas.controller import controller, election, partition_change
-from barnabas.controller.balancer import Balancer
-from barnabas.controller.election import ElectionType
+from barnabas.broker.coordinators.shard import Shard
+from barnabas.broker.fetch.delayed_fetch import PendingFetch
+from barnabas.broker.fetch.fetch_session import FetchSessionCache
+from barnabas.broker.partitions.follower import FollowerRole
+from barnabas.broker.partitions.leader import LeaderRole
+from barnabas.broker.partitions.partition import Partition
+from barnabas.broker.replicas.replica_manager import ReplicaManager
+from barnabas.client.producer.accumulator import Batcher
+from barnabas.client.producer.transactions import ProducerFenced, Transactions
+from barnabas.controller import controller
+from barnabas.controller.partitions import election, partition_change
+from barnabas.controller.partitions.balancer import Balancer
+from barnabas.controller.partitions.election import ElectionType
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.create_topics import CreateTopicsResponse
-from barnabas.raft.leader import Leader
-from barnabas.replicated.groups.classic_group import ClassicGroup
-from barnabas.replicated.groups.classic_rebalance import Rebalances
+from barnabas.raft.roles.leader import Leader
+from barnabas.replicated.groups.classic.group import ClassicGroup
+from barnabas.replicated.groups.classic.rebalance import Rebalances
 from barnabas.replicated.groups.machine import GroupCoordinator
-from barnabas.replicated.groups.offsets import Offsets
+from barnabas.replicated.groups.offsets.state import Offsets
 from barnabas.replicated.records import TransactionEnd
 from barnabas.replicated.runtime import Runtime
-from barnabas.server.metadata_log import MetadataLog
-from barnabas.storage import producer_state, swap
-from barnabas.storage.cleaner import Cleaning, CleaningAborted
-from barnabas.storage.cleaner_filter import BatchFilter
-from barnabas.storage.future_log import FutureLog
-from barnabas.storage.log import PartitionLog
-from barnabas.storage.log_manager import LogManager
-from barnabas.storage.producer_state import ProducerStates
-from barnabas.storage.recovery import _Opening
-from barnabas.storage.segment import Segment
+from barnabas.server.quorum.metadata_log import MetadataLog
+from barnabas.storage.compaction.cleaner import Cleaning, CleaningAborted
+from barnabas.storage.compaction.record_filter import BatchFilter
+from barnabas.storage.log import segment_swap
+from barnabas.storage.log.partition_log import PartitionLog
+from barnabas.storage.log.recovery import _Opening
+from barnabas.storage.log_dirs.future_log import FutureLog
+from barnabas.storage.log_dirs.log_manager import LogManager
+from barnabas.storage.producers import state as producer_state
+from barnabas.storage.producers.state import ProducerStates
+from barnabas.storage.segments.segment import Segment
 
 _SEGMENT_FILES: Final = 4
 
@@ -288,7 +290,7 @@ def _if_it_waits(seen: Callable[[], None], call: Callable[..., Any], partition: 
 def _if_not_all_was_in_place(
     seen: Callable[[], None], call: Callable[..., Any], disk: Any, directory: str, swaps: Any, names: Any
 ) -> Any:
-    if any(name.removesuffix(swap.SWAP_SUFFIX) in names for name in swaps) or len(swaps) < _SEGMENT_FILES:
+    if any(name.removesuffix(segment_swap.SWAP_SUFFIX) in names for name in swaps) or len(swaps) < _SEGMENT_FILES:
         seen()
     return call(disk, directory, swaps, names)
 
@@ -411,8 +413,8 @@ PATHS: Final = (
     Path("a producer's last batch stayed without its records", BatchFilter, "clean", _if_a_batch_is_left("empty")),
     Path("a segment had no room for a batch", Segment, "must_roll", _if_there_is_no_room(False)),
     Path("an index had no room for a batch", Segment, "must_roll", _if_there_is_no_room(True)),
-    Path("a start finished what a crash left of compaction", swap, "_swap_in", _always),
-    Path("a crash came between the names of one swap", swap, "_swap_in", _if_not_all_was_in_place),
+    Path("a start finished what a crash left of compaction", segment_swap, "_swap_in", _always),
+    Path("a crash came between the names of one swap", segment_swap, "_swap_in", _if_not_all_was_in_place),
     # Controllers
     Path("a topic's creation waited while the controller lost the lead", Runtime, "resign", _while_a_creation_waits),
     Path("uncommitted decisions were taken back", Runtime, "resign", _if_decisions_are_taken_back),

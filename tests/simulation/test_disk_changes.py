@@ -11,7 +11,7 @@ from tests.simulation.disk_changes.stage import Stage, perform
 from tests.simulation.run import run_seed
 from tests.simulation.scenario import Scenario
 
-from barnabas.cli.voters import remove_voter
+from barnabas.cli.cluster.voters import remove_voter
 
 
 @pytest.mark.parametrize("seed", range(4))

@@ -22,8 +22,8 @@ from tests.simulation.workload_ledger import LEDGER
 from barnabas.protocol.record_batch import RecordBatch, parse_batch
 from barnabas.protocol.record_builder import BatchBuilder, build_end_txn_marker
 from barnabas.storage.config import LogConfig
-from barnabas.storage.log import PartitionLog
-from barnabas.storage.recovery import open_log
+from barnabas.storage.log.partition_log import PartitionLog
+from barnabas.storage.log.recovery import open_log
 
 PLACE = (LEDGER, 0)
 DAY = 86400.0

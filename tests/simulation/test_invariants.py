@@ -25,11 +25,11 @@ from barnabas.client.groups.subscriptions import encode_assignment, encode_subsc
 from barnabas.metadata.records import LeaderRecoveryState
 from barnabas.metadata.topics import PartitionImage
 from barnabas.protocol.messages.group_metadata_value import GroupMetadataValue
-from barnabas.replicated.groups.consumer_group import ConsumerGroup
-from barnabas.replicated.groups.consumer_member import ConsumerMember
+from barnabas.replicated.groups.consumer.group import ConsumerGroup
+from barnabas.replicated.groups.consumer.member import ConsumerMember
 from barnabas.replicated.transactions.metadata import TransactionMetadata, TransactionState
-from barnabas.storage.scan import Header
-from barnabas.storage.transaction_index import AbortedTransaction, TransactionIndex
+from barnabas.storage.segments.scan import Header
+from barnabas.storage.segments.transaction_index import AbortedTransaction, TransactionIndex
 
 TOPIC = bytes(16)
 A, B = ("t", 0), ("t", 1)

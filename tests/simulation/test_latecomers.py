@@ -19,7 +19,7 @@ from barnabas.client.producer import Producer
 from barnabas.net.memory import MemoryTransport
 from barnabas.protocol.framing import encode_request
 from barnabas.protocol.messages.end_txn import EndTxnRequest
-from barnabas.server.settings import Settings
+from barnabas.server.settings.settings import Settings
 
 FIRST_VERSION_OF_THE_SECOND_PROTOCOL = 5
 LONG = 5.0

@@ -9,8 +9,8 @@ from tests.simulation.invariants_resources import unexplained
 
 from barnabas.protocol.record_builder import BatchBuilder
 from barnabas.storage.config import LogConfig
-from barnabas.storage.log import PartitionLog
-from barnabas.storage.recovery import open_log
+from barnabas.storage.log.partition_log import PartitionLog
+from barnabas.storage.log.recovery import open_log
 
 
 def log_on(disk: SimulatedDisk) -> PartitionLog:

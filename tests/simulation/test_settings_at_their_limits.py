@@ -14,9 +14,9 @@ import pytest
 from tests.simulation.setting_life import live, mistakes, names_read
 from tests.support.boundaries import boundary_values
 
-from barnabas.server import definitions
-from barnabas.server.definitions import node_definitions
-from barnabas.server.settings import SettingsError
+from barnabas.server.settings import definitions
+from barnabas.server.settings.definitions import node_definitions
+from barnabas.server.settings.settings import SettingsError
 
 PLACES = {
     "advertised.listeners",

@@ -9,7 +9,7 @@ from collections.abc import Callable
 import pytest
 from tests.simulation.disk import SECTOR, Loss, Platter, SimulatedDisk, SimulatedFile
 
-from barnabas.storage.disk import StorageError
+from barnabas.storage.disk.disk import StorageError
 
 FIRST, SECOND = b"a" * SECTOR, b"b" * SECTOR
 

@@ -26,12 +26,12 @@ from tests.simulation.permissions import guarded_settings, logged_in
 from tests.simulation.raw_client import RawClient
 from tests.simulation.scripted import play, until
 
-from barnabas.client.acls_admin import Acl, AclOperation, AclPattern, AclResource
 from barnabas.client.admin import Admin, NewTopic
+from barnabas.client.admin.acls import Acl, AclOperation, AclPattern, AclResource
 from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.client.consumer import Consumer
 from barnabas.client.producer import Producer
-from barnabas.client.transactions import ProducerFenced
+from barnabas.client.producer.transactions import ProducerFenced
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import Struct
 from barnabas.protocol.messages import request_class
@@ -39,7 +39,7 @@ from barnabas.protocol.messages.describe_groups import DescribeGroupsRequest
 from barnabas.protocol.messages.describe_transactions import DescribeTransactionsRequest
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest
-from barnabas.server.permissions.coverage import resource_fields
+from barnabas.server.authorization.coverage import resource_fields
 
 USERS: Final = {
     "nobody": (),

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from typing import TYPE_CHECKING, Final
 
-from barnabas.broker.replication_throttle import FOLLOWER_RATE, LEADER_RATE
+from barnabas.broker.fetch.replication_throttle import FOLLOWER_RATE, LEADER_RATE
 from barnabas.client.admin import BROKER, TOPIC, Admin
 
 if TYPE_CHECKING:

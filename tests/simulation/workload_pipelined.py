@@ -15,8 +15,8 @@ from tests.simulation.history import Place, Send
 
 from barnabas.client.cluster import LAST_VERSION_WITH_NAMES
 from barnabas.client.cluster import Cluster as ClientCluster
-from barnabas.client.connection import ConnectionLost
 from barnabas.client.errors import ClientError, check
+from barnabas.client.network.connection import ConnectionLost
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse

@@ -9,7 +9,7 @@ import trio
 from tests.simulation.cluster import Violation
 
 from barnabas.client.admin import Admin, QuotaEntity
-from barnabas.client.connection import ConnectionLost
+from barnabas.client.network.connection import ConnectionLost
 from barnabas.protocol.messages.describe_client_quotas import DescribeClientQuotasRequest, DescribeClientQuotasResponse
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from tests.simulation.workload import Workload
 
     from barnabas.client.cluster import Cluster
-    from barnabas.client.connection import ClientConnection
+    from barnabas.client.network.connection import ClientConnection
 
 _KEY: Final = "producer_byte_rate"
 _LIMIT: Final = 1000.0

@@ -10,13 +10,13 @@ from tests.simulation.cluster import START_MS, Violation
 from tests.simulation.history import Place, Send
 
 from barnabas.client.admin import Admin
-from barnabas.client.batcher import _Producer
 from barnabas.client.cluster import Cluster as ClientCluster
-from barnabas.client.connection import ConnectionLost
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import BrokerError, ClientError, UnreadableRecords
+from barnabas.client.network.connection import ConnectionLost
 from barnabas.client.offsets import ListedOffset
 from barnabas.client.producer import Producer, Receipt
+from barnabas.client.producer.accumulator import _Producer
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.record_batch import CorruptRecords, iter_batches

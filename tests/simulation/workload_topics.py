@@ -16,8 +16,8 @@ from tests.simulation.invariants_metadata import NO_LEADER
 
 from barnabas.client.admin import TOPIC, Admin
 from barnabas.client.cluster import Cluster as ClientCluster
-from barnabas.client.connection import ConnectionLost
 from barnabas.client.errors import BrokerError, ClientError
+from barnabas.client.network.connection import ConnectionLost
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.create_partitions import CreatePartitionsRequest, CreatePartitionsResponse
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse

@@ -23,14 +23,14 @@ from tests.simulation.history_transactions import Instance, Log, Outcome, Transa
 from tests.simulation.history_transfers import entries, not_conserved
 from tests.simulation.pauses import HOST
 
-from barnabas.broker.shards.internal_topics import OFFSETS_TOPIC
+from barnabas.broker.topics.internal_topics import OFFSETS_TOPIC
 from barnabas.client.admin import Admin
 from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.offsets import ListedOffset, list_offsets
 from barnabas.client.producer import Producer
-from barnabas.client.transactions import TransactionAborted
+from barnabas.client.producer.transactions import TransactionAborted
 from barnabas.protocol.errors import ErrorCode
 
 if TYPE_CHECKING:

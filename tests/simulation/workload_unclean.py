@@ -24,9 +24,9 @@ from tests.simulation.workload_records import read_all
 
 from barnabas.client.admin import TOPIC, Admin
 from barnabas.client.cluster import Cluster as ClientCluster
-from barnabas.client.connection import ConnectionLost
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import BrokerError
+from barnabas.client.network.connection import ConnectionLost
 from barnabas.client.offsets import ListedOffset
 from barnabas.metadata.topic_configs import UNCLEAN_LEADER_ELECTION_ENABLE
 from barnabas.protocol.errors import ErrorCode

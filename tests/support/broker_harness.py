@@ -12,18 +12,18 @@ from typing import Any
 
 import trio
 
-from barnabas.broker.config_view import parse_log_config
-from barnabas.broker.handlers.fetch import FetchHandler
-from barnabas.broker.handlers.list_offsets import ListOffsetsHandler
-from barnabas.broker.handlers.offset_for_leader_epoch import OffsetForLeaderEpochHandler
-from barnabas.broker.handlers.produce import ProduceHandler
-from barnabas.broker.isr import IsrChange
-from barnabas.broker.log_housekeeping import HousekeepingConfig, LogHousekeeping
-from barnabas.broker.metadata_cache import MetadataCache
-from barnabas.broker.partition import Partition
-from barnabas.broker.replica_changes import ReplicaChanges
-from barnabas.broker.replica_manager import ReplicaConfig, ReplicaManager
-from barnabas.broker.schema_checks import SchemaChecks
+from barnabas.broker.cleanup.housekeeping import HousekeepingConfig, LogHousekeeping
+from barnabas.broker.dynamic_config import parse_log_config
+from barnabas.broker.handlers.records.fetch import FetchHandler
+from barnabas.broker.handlers.records.list_offsets import ListOffsetsHandler
+from barnabas.broker.handlers.records.offset_for_leader_epoch import OffsetForLeaderEpochHandler
+from barnabas.broker.handlers.records.produce import ProduceHandler
+from barnabas.broker.metadata.cache import MetadataCache
+from barnabas.broker.partitions.isr import IsrChange
+from barnabas.broker.partitions.partition import Partition
+from barnabas.broker.produce.schema_validation import SchemaChecks
+from barnabas.broker.replicas.metadata_changes import ReplicaChanges
+from barnabas.broker.replicas.replica_manager import ReplicaConfig, ReplicaManager
 from barnabas.client.errors import ClientError, SchemaRegistryError
 from barnabas.client.schemas.schema import Schema
 from barnabas.metadata.delta import MetadataDelta
@@ -44,10 +44,10 @@ from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.record_builder import BatchBuilder
 from barnabas.storage.config import LogConfig
-from barnabas.storage.disk import StorageError
-from barnabas.storage.log_directory import format_directory
-from barnabas.storage.log_manager import LogManager
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.log_directory import format_directory
+from barnabas.storage.disk.real_disk import RealDisk
+from barnabas.storage.log_dirs.log_manager import LogManager
 
 CLUSTER_ID = "AAAAAAAAAAAAAAAAAAAAAQ"
 DIRECTORY_ID = b"d" * 16

@@ -13,8 +13,8 @@ from typing import Final, get_args
 import trio
 
 from barnabas.client import Admin, Consumer, NewTopic, Producer
+from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.groups.membership import GroupProtocol
 from client_suite import unique
 
 PATIENCE: Final = 120.0

@@ -16,10 +16,10 @@ import trio
 
 from barnabas.client import Admin, Consumer, NewTopic, Producer
 from barnabas.client.admin import TOPIC, Append, GroupDescription, Subtract
+from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.client.errors import BrokerError, ConfigurationError
 from barnabas.client.groups.committed import CommitFailed, OffsetAndMetadata
-from barnabas.client.groups.membership import GroupProtocol
-from barnabas.client.transactions import ProducerFenced, TransactionAborted
+from barnabas.client.producer.transactions import ProducerFenced, TransactionAborted
 from barnabas.protocol.errors import ErrorCode
 
 Check = Callable[[str], Awaitable[None]]

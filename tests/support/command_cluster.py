@@ -36,8 +36,8 @@ from barnabas.client.admin import (
     TransactionListing,
 )
 from barnabas.client.admin_types import BrokerDisks, GroupMember, LogDirectoryDescription
+from barnabas.client.consumer.fetcher import ConsumerRecord
 from barnabas.client.errors import BrokerError, ClientError, NoBrokersAvailable, NoRegistryAvailable, TimedOut
-from barnabas.client.fetching import ConsumerRecord
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.metadata import NO_LEADER, Node
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
@@ -264,9 +264,9 @@ class CommandScenario:
         self._admin: Final = FakeEverything()
         self._consumer: Final = FakeConsumer()
         self._clients: Final = {
-            "session.Admin": self._admin,
-            "consume.Consumer": self._consumer,
-            "produce.Producer": FakeProducer(),
+            "connection.session.Admin": self._admin,
+            "records.consume.Consumer": self._consumer,
+            "records.produce.Producer": FakeProducer(),
             **{f"perf.command.{name}": FakeClient() for name in ("Cluster", "Producer", "Consumer")},
         }
         for name, client in self._clients.items():
@@ -275,8 +275,8 @@ class CommandScenario:
         for name in ("produce", "consume", "end_to_end", "transactions"):
             monkeypatch.setattr(loads, name, FakeLoad())
         monkeypatch.chdir(FOLDER)
-        monkeypatch.setattr("barnabas.cli.transaction._now_ms", lambda: NOW_MS)
-        monkeypatch.setattr("barnabas.cli.quorum._now_ms", lambda: NOW_MS)
+        monkeypatch.setattr("barnabas.cli.transaction.command._now_ms", lambda: NOW_MS)
+        monkeypatch.setattr("barnabas.cli.cluster.quorum._now_ms", lambda: NOW_MS)
         monkeypatch.setattr("barnabas.cli.doctor.examine.connect", _connect)
         monkeypatch.setattr("barnabas.cli.doctor.examine.is_another_node", _is_another_node)
 

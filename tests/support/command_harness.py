@@ -28,10 +28,10 @@ from barnabas.client.admin import (
     QuotaEntity,
     TopicDescription,
 )
+from barnabas.client.admin.delegation_tokens import DelegationToken
 from barnabas.client.admin_types import LogDirectoryDescription
-from barnabas.client.delegation_tokens_admin import DelegationToken
+from barnabas.client.consumer.fetcher import ConsumerRecord
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.fetching import ConsumerRecord
 from barnabas.client.metadata import ClusterView, Node, PartitionView, TopicView
 from barnabas.protocol.acls import Acl, AclFilter
 from barnabas.protocol.errors import ErrorCode

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from barnabas.protocol.compression import Compression
 from barnabas.protocol.record_batch import ControlType, RecordBatch, control_type, parse_batch
 from barnabas.protocol.record_builder import BatchBuilder, build_end_txn_marker
-from barnabas.storage.cleaner import Cleaning
-from barnabas.storage.cleaner_plan import survey
-from barnabas.storage.log import PartitionLog
+from barnabas.storage.compaction.cleaner import Cleaning
+from barnabas.storage.compaction.plan import survey
+from barnabas.storage.log.partition_log import PartitionLog
 
 AMPLE = 1 << 20
 """Bytes: a map that will not be full."""

@@ -31,9 +31,9 @@ from barnabas.protocol.messages.join_group import JoinGroupRequest
 from barnabas.protocol.messages.leave_group import LeaveGroupRequest
 from barnabas.protocol.messages.sync_group import SyncGroupRequest
 from barnabas.replicated.groups.config import GroupConfig
+from barnabas.replicated.groups.consumer.group import ConsumerGroup
+from barnabas.replicated.groups.consumer.member import MemberState
 from barnabas.replicated.groups.consumer_config import Bounded, ConsumerConfig
-from barnabas.replicated.groups.consumer_group import ConsumerGroup
-from barnabas.replicated.groups.consumer_member import MemberState
 from barnabas.replicated.groups.embedded_protocol import read_assignment
 from barnabas.replicated.records import Record
 from consumer_groups import GROUP, ConsumerGroupsHarness, Member, Place, settle

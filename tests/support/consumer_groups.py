@@ -17,7 +17,7 @@ from barnabas.metadata.records import (
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from barnabas.replicated.groups.config import GroupConfig
-from barnabas.replicated.groups.consumer_group import ConsumerGroup
+from barnabas.replicated.groups.consumer.group import ConsumerGroup
 from barnabas.replicated.groups.group import Caller
 from group_harness import Asked, GroupHarness
 

@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from typing import Any
 
 from barnabas.controller.config import ControllerConfig
-from barnabas.controller.context import RequestContext
 from barnabas.controller.controller import Controller
-from barnabas.controller.mutations import MutationQuota, Mutations
+from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.mutation_quota import MutationQuota, Mutations
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.records import NO_LEADER, LeaderRecoveryState, MetadataRecord, decode_record, encode_record
@@ -30,7 +30,7 @@ from barnabas.protocol.messages.broker_registration import BrokerRegistrationReq
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from barnabas.replicated.runtime import Runtime
-from barnabas.server.principal import ANONYMOUS, Principal
+from barnabas.server.authentication.principal import ANONYMOUS, Principal
 
 CLUSTER_ID = "the-castle"
 

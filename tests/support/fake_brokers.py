@@ -21,9 +21,9 @@ from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffs
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.record_batch import RecordBatch, parse_batch, patch
-from barnabas.server.dispatch import ApiTable, Request
-from barnabas.server.listener import Server
-from barnabas.server.settings import Settings
+from barnabas.server.listeners.listener import Server
+from barnabas.server.requests.dispatch import ApiTable, Request
+from barnabas.server.settings.settings import Settings
 from barnabas.server.timers import Timers
 from kafka_releases import EVERY
 

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any, cast
 
-from barnabas.broker.shards.coordinators import partition_of
+from barnabas.broker.coordinators.coordinators import partition_of
 from barnabas.protocol import codec
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.message import RequestMessage

@@ -8,10 +8,10 @@ from __future__ import annotations
 import struct
 
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.storage.append_result import AppendResult
 from barnabas.storage.config import LogConfig
-from barnabas.storage.leader_epoch import LeaderEpochs
-from barnabas.storage.producer_state import ProducerStates
+from barnabas.storage.log.append_result import AppendResult
+from barnabas.storage.log.leader_epochs import LeaderEpochs
+from barnabas.storage.producers.state import ProducerStates
 
 RECORD = struct.Struct(">qqq")
 MOST_RECORDS_A_FETCH = 4

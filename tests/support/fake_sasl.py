@@ -18,7 +18,7 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.sasl_authenticate import SaslAuthenticateRequest, SaslAuthenticateResponse
 from barnabas.protocol.messages.sasl_handshake import SaslHandshakeRequest, SaslHandshakeResponse
-from barnabas.server.dispatch import Request
+from barnabas.server.requests.dispatch import Request
 from fake_brokers import FakeCluster
 
 SALT = b"salt of the tests"

@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 from typing import NoReturn
 
-from barnabas.broker.handlers.list_groups import ListGroupsHandler
+from barnabas.broker.handlers.groups.list_groups import ListGroupsHandler
 from barnabas.cli.node import run_node
 from barnabas.controller import configs
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from barnabas.broker.metadata_cache import MetadataCache
+from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.records import Endpoint, MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord
 

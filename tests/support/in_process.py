@@ -14,7 +14,7 @@ import trio
 
 from barnabas.broker.process import BrokerHandle, run_broker
 from barnabas.cli.both_roles import run_both_roles
-from barnabas.client.connection import ClientConnection, ConnectionLost, connect
+from barnabas.client.network.connection import ClientConnection, ConnectionLost, connect
 from barnabas.controller.process import ControllerHandle, run_controller
 from barnabas.net.transport import TcpNetwork
 from barnabas.protocol.errors import ErrorCode
@@ -28,11 +28,11 @@ from barnabas.protocol.record_builder import build_batch
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
 from barnabas.server.environment import Environment
 from barnabas.server.failure import NodeFailure
-from barnabas.server.format import format_directory
 from barnabas.server.process import StopRequest
-from barnabas.server.settings import Settings
-from barnabas.storage.disk import StorageError
-from barnabas.storage.real_disk import RealDisk, RealFile
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.format import format_directory
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.real_disk import RealDisk, RealFile
 from barnabas.testing.processes import free_base_port
 
 CLUSTER_ID = "bDC8Gy2QRtynCQ3fi7bZ3g"

@@ -14,8 +14,8 @@ from typing import Any
 import trio
 import trio.testing
 
-from barnabas.broker.shards.coordinators import CoordinatorKind, Coordinators
-from barnabas.broker.shards.shard import Shard
+from barnabas.broker.coordinators.coordinators import CoordinatorKind, Coordinators
+from barnabas.broker.coordinators.shard import Shard
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import MetadataImage
 from barnabas.protocol.errors import ErrorCode, WireError

@@ -11,22 +11,22 @@ import pytest
 
 from barnabas.client.errors import ClientError
 from barnabas.client.schemas.asking import Asking
-from barnabas.registry.api import Api, Call
-from barnabas.registry.decision import Decision
+from barnabas.registry.decisions.decision import Decision
 from barnabas.registry.errors import RegistryError
 from barnabas.registry.formats.library import Library, Limits
 from barnabas.registry.permissions import EVERYTHING
 from barnabas.registry.records import decode, encode
-from barnabas.registry.rest import handler
+from barnabas.registry.rest.api import Api, Call
+from barnabas.registry.rest.http import handler
 from barnabas.registry.state import State
 from barnabas.registry.workers import Workers
-from barnabas.server.http import Answer, Handler, HttpRequest
+from barnabas.server.http.server import Answer, Handler, HttpRequest
 
 T = TypeVar("T")
 
 
 class MemoryLog:
-    """See `barnabas.registry.api.Log`."""
+    """See `barnabas.registry.rest.api.Log`."""
 
     def __init__(self) -> None:
         self.state = State()

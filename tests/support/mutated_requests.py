@@ -17,7 +17,7 @@ from barnabas.protocol.errors import LocalProtocolError
 from barnabas.protocol.messages import request_class
 from barnabas.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
 from barnabas.protocol.messages.sasl_handshake import SaslHandshakeRequest
-from barnabas.server.apis import APIS
+from barnabas.server.requests.apis import APIS
 from twisted import Twister, filled
 
 _AT_ONCE: Final = 10

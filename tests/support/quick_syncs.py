@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from barnabas.storage import real_disk
+from barnabas.storage.disk import real_disk
 
 
 @pytest.fixture(scope="module", autouse=True)

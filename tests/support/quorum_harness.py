@@ -9,23 +9,23 @@ from typing import TypeVar
 
 import trio
 
-from barnabas.client.connection import ClientConnection, connect
+from barnabas.client.network.connection import ClientConnection, connect
 from barnabas.net.memory import MemoryNetwork
 from barnabas.raft.config import Identity, RaftConfig
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.trimming import SnapshotLimits
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
-from barnabas.server.apis import APIS
-from barnabas.server.committed_batch import CommittedBatch
-from barnabas.server.dispatch import ApiTable, Features
-from barnabas.server.listener import Server
-from barnabas.server.metadata_log import METADATA_FOLDER, MetadataLog, first_checkpoint
-from barnabas.server.quorum import LeaderInfo, NotLeader, Quorum
-from barnabas.server.quorum_handlers import QuorumHandlers
-from barnabas.server.settings import Settings
+from barnabas.server.listeners.listener import Server
+from barnabas.server.quorum.committed_batch import CommittedBatch
+from barnabas.server.quorum.driver import LeaderInfo, NotLeader, Quorum
+from barnabas.server.quorum.handlers import QuorumHandlers
+from barnabas.server.quorum.metadata_log import METADATA_FOLDER, MetadataLog, first_checkpoint
+from barnabas.server.requests.apis import APIS
+from barnabas.server.requests.dispatch import ApiTable, Features
+from barnabas.server.settings.settings import Settings
 from barnabas.server.timers import Timers
 from barnabas.storage.config import LogConfig
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.disk.real_disk import RealDisk
 
 T = TypeVar("T")
 

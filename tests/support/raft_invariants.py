@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection
 from itertools import islice
 from typing import TYPE_CHECKING, NoReturn
 
-from barnabas.raft.leader import Leader
+from barnabas.raft.roles.leader import Leader
 
 if TYPE_CHECKING:
     from barnabas.raft.log_view import Batch

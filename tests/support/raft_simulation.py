@@ -31,11 +31,11 @@ from barnabas.raft.events import (
     Synced,
     TimePassed,
 )
-from barnabas.raft.fetching import CommittedDataLost
 from barnabas.raft.log_view import Batch, EpochOffset
 from barnabas.raft.messages import FetchResponse, FetchSnapshotResponse, Response
 from barnabas.raft.node import RaftNode
 from barnabas.raft.ready import Message, Payload, Ready, Reply, Sync
+from barnabas.raft.roles.fetching import CommittedDataLost
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
 from raft_disk import Disk, Snapshot
 from raft_invariants import Invariants

@@ -11,10 +11,10 @@ import trio
 
 from barnabas.net.memory import MemoryNetwork
 from barnabas.net.transport import TcpNetwork
-from barnabas.registry.api import Api
 from barnabas.registry.formats.library import Library
-from barnabas.registry.rest import handler
-from barnabas.server.http import Handler, HttpServer
+from barnabas.registry.rest.api import Api
+from barnabas.registry.rest.http import handler
+from barnabas.server.http.server import Handler, HttpServer
 from memory_registry import MemoryLog
 
 REGISTRY = "http://127.0.0.1:8081"

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from barnabas.broker.fetch_session import FetchSessionCache, SessionPartition, TopicKey
-from barnabas.broker.fetcher import Diverged, Fetched, FetchLimits, OutOfRange, ReplicaFetcher
-from barnabas.broker.handlers.fetch import open_context, read_params
-from barnabas.broker.isr import IsrChange
-from barnabas.broker.partition import ACKS_ALL, Partition
-from barnabas.broker.pending_fetch import PendingFetch
-from barnabas.broker.pending_produce import PendingProduce
-from barnabas.broker.replica_statistics import ReplicaStatistics
-from barnabas.broker.replication_throttle import ReplicationThrottles
+from barnabas.broker.fetch.delayed_fetch import PendingFetch
+from barnabas.broker.fetch.fetch_session import FetchSessionCache, SessionPartition, TopicKey
+from barnabas.broker.fetch.replication_throttle import ReplicationThrottles
+from barnabas.broker.handlers.records.fetch import open_context, read_params
+from barnabas.broker.partitions.isr import IsrChange
+from barnabas.broker.partitions.partition import ACKS_ALL, Partition
+from barnabas.broker.partitions.statistics import ReplicaStatistics
+from barnabas.broker.produce.delayed_produce import PendingProduce
+from barnabas.broker.replication.replica_fetcher import Diverged, Fetched, FetchLimits, OutOfRange, ReplicaFetcher
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.produce import ProduceResponse

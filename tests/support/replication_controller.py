@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from barnabas.broker.isr import IsrChange
+from barnabas.broker.partitions.isr import IsrChange
 from barnabas.protocol.errors import ErrorCode
 
 if TYPE_CHECKING:

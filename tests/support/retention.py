@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from barnabas.storage.deferred import Removal
-from barnabas.storage.log import PartitionLog
+from barnabas.storage.log.deferred import Removal
+from barnabas.storage.log.partition_log import PartitionLog
 
 
 def apply_retention(log: PartitionLog, high_watermark: int, now_ms: int) -> Removal:

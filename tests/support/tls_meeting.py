@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from barnabas.client.security import security_of
 from barnabas.net.memory import MemoryNetwork
 from barnabas.net.tls import TlsTransport
-from barnabas.server.settings import Settings
+from barnabas.server.settings.settings import Settings
 from barnabas.server.tls import TlsListener
 from tls import HOST
 

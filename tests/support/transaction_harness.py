@@ -11,12 +11,12 @@ from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
 
-from barnabas.broker.handlers.add_offsets_to_txn import AddOffsetsToTxnHandler
-from barnabas.broker.handlers.add_partitions_to_txn import AddPartitionsToTxnHandler
-from barnabas.broker.handlers.describe_transactions import DescribeTransactionsHandler
-from barnabas.broker.handlers.end_txn import EndTxnHandler
-from barnabas.broker.handlers.init_producer_id import InitProducerIdHandler
-from barnabas.broker.handlers.list_transactions import ListTransactionsHandler
+from barnabas.broker.handlers.transactions.add_offsets_to_txn import AddOffsetsToTxnHandler
+from barnabas.broker.handlers.transactions.add_partitions_to_txn import AddPartitionsToTxnHandler
+from barnabas.broker.handlers.transactions.describe_transactions import DescribeTransactionsHandler
+from barnabas.broker.handlers.transactions.end_txn import EndTxnHandler
+from barnabas.broker.handlers.transactions.init_producer_id import InitProducerIdHandler
+from barnabas.broker.handlers.transactions.list_transactions import ListTransactionsHandler
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import PartitionRecord, TopicRecord

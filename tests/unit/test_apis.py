@@ -11,7 +11,7 @@ from barnabas import broker, controller
 from barnabas.controller.controller import decision_of
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.errors import LocalProtocolError
-from barnabas.server.apis import APIS, FORWARDED, TELLING_OF_BROKERS
+from barnabas.server.requests.apis import APIS, FORWARDED, TELLING_OF_BROKERS
 
 
 @pytest.mark.parametrize("api_key", APIS, ids=lambda api_key: api_key.name)
@@ -32,7 +32,8 @@ def test_every_api_has_its_handlers(api_key: ApiKey) -> None:
 def test_every_handler_is_in_the_table(package: object) -> None:
     node = package.__name__.rpartition(".")[2]
     folder = Path(package.__file__).parent / "handlers"
-    there = {path.stem for path in folder.glob("*.py") if "\ndef make_handler(" in path.read_text()}
+    handlers = [path for path in folder.rglob("*.py") if "\ndef make_handler(" in path.read_text()]
+    there = {".".join(path.relative_to(folder).with_suffix("").parts) for path in handlers}
     assert there == {getattr(served, node) for served in APIS.values()} - {None}
 
 

@@ -10,8 +10,8 @@ import kubernetes_validate
 import pytest
 import yaml
 
-from barnabas.server.node_checks import check_node
-from barnabas.server.settings import Settings
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.node_checks import check_node
 from chart import CHART, CLUSTER_ID, ZONE, helm, of_kind, pods, render
 
 OUTSIDE = ["outside.enabled=true", "outside.type=NodePort", "outside.host=example.com", "outside.port=3109$(INDEX)"]

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import TypeAlias
 
-from barnabas.protocol.dataclass import dataclass
-from barnabas.replicated.groups.consumer_member import Partitions
+Partitions: TypeAlias = Mapping[bytes, frozenset[int]]
+"""Partitions by topic id; no set is empty. Never modified."""
 
 Assignment: TypeAlias = dict[str, Partitions]
 """The partitions of each member, by member id. Members without partitions are included."""

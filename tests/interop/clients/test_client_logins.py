@@ -12,7 +12,7 @@ from clients.client import Record, Refused, running
 from clients.kinds import KINDS
 
 from barnabas.cli.secure.access import ClientAccess
-from barnabas.client.web import ALLOWED
+from barnabas.client.authentication.token_endpoint import ALLOWED
 from barnabas.testing import embedded
 from token_issuer import AUDIENCE, ISSUER, Issuer, running_issuer
 

@@ -17,7 +17,7 @@ from clients.kinds import KINDS
 from confluent_kafka import KafkaError, Producer
 
 from barnabas.cli.secure.access import ClientAccess
-from barnabas.client.web import ALLOWED
+from barnabas.client.authentication.token_endpoint import ALLOWED
 from barnabas.testing import embedded
 from token_issuer import AUDIENCE, ISSUER, Issuer, running_issuer
 from waiting import eventually

@@ -12,7 +12,7 @@ from clients.client import Client, Kind, running
 from clients.kinds import KINDS
 from confluent_kafka.admin import AdminClient
 
-from barnabas.broker.shards.coordinators import partition_of
+from barnabas.broker.coordinators.coordinators import partition_of
 from barnabas.testing.processes import Cluster
 from load import SETTLE_SECONDS, Load, create_topic, leader_of, wait_for_isr
 from processing import check_exactly_once, read_uncommitted, rounds

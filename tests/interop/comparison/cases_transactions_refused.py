@@ -12,7 +12,7 @@ from comparison.grouping import Group
 from comparison.talk import Talk, Topic
 from comparison.transacting import Transactor, look
 
-from barnabas.broker.shards.coordinators import partition_of
+from barnabas.broker.coordinators.coordinators import partition_of
 from barnabas.protocol.messages.add_partitions_to_txn import AddPartitionsToTxnRequest
 from barnabas.protocol.messages.describe_producers import DescribeProducersRequest
 from barnabas.protocol.messages.describe_transactions import DescribeTransactionsRequest

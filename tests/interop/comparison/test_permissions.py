@@ -28,8 +28,8 @@ from barnabas.protocol.message import RequestMessage
 from barnabas.protocol.messages.create_acls import CreateAclsRequest, CreateAclsResponse
 from barnabas.protocol.messages.delete_acls import DeleteAclsRequest, DeleteAclsResponse
 from barnabas.protocol.messages.describe_acls import DescribeAclsRequest, DescribeAclsResponse
-from barnabas.server.apis import APIS
-from barnabas.server.authorization import STANDARD
+from barnabas.server.authorization.setup import STANDARD
+from barnabas.server.requests.apis import APIS
 from barnabas.testing import cluster
 from wire import Wire
 

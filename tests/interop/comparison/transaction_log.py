@@ -18,7 +18,7 @@ from comparison.talk import Talk, Topic
 from comparison.transacting import Transactor
 from comparison.verdict import TRIES
 
-from barnabas.broker.shards.coordinators import partition_of
+from barnabas.broker.coordinators.coordinators import partition_of
 from barnabas.protocol import codec
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest

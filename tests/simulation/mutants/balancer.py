@@ -12,9 +12,9 @@ from tests.simulation import balancing, disturbed_balancer
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 from tests.simulation.workload_balancer import BalancerLoad
 
-from barnabas.controller import balancer
-from barnabas.controller.balancer import Balancer
-from barnabas.metadata.balancing import BrokerLoad, Move, PartitionLoad, balance
+from barnabas.controller.partitions import balancer
+from barnabas.controller.partitions.balancer import Balancer
+from barnabas.metadata.placement.balancing import BrokerLoad, Move, PartitionLoad, balance
 from barnabas.metadata.records import NO_LEADER
 from barnabas.metadata.topics import PartitionImage
 

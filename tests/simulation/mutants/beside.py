@@ -7,10 +7,10 @@ from typing import Any, Final
 
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 
-from barnabas.controller import brokers
-from barnabas.storage.index import OffsetIndex
-from barnabas.storage.segment import Segment
-from barnabas.storage.unstable_offsets import UnstableOffsets
+from barnabas.controller.brokers import registration
+from barnabas.storage.producers.open_transactions import UnstableOffsets
+from barnabas.storage.segments.index import OffsetIndex
+from barnabas.storage.segments.segment import Segment
 
 
 def _point_behind(original: Callable[..., None], index: OffsetIndex, last_offset: int, position: int) -> None:
@@ -47,7 +47,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "nobody leads what a broker holds that has come back",
-        (Patch(brokers, "changes_with", lambda *_: iter(())),),
+        (Patch(registration, "changes_with", lambda *_: iter(())),),
         seed=1,
     ),
 )

@@ -7,11 +7,11 @@ from typing import Final
 
 from tests.simulation.mutants.mutant import QUORUM, Mutant, Patch
 
-from barnabas.broker import metadata_observer
-from barnabas.broker.metadata_loader import MetadataLoader
-from barnabas.server.committed_batch import committed_batch
-from barnabas.server.metadata_log import whole_batches
-from barnabas.server.quorum import Quorum
+from barnabas.broker.metadata import observer
+from barnabas.broker.metadata.loader import MetadataLoader
+from barnabas.server.quorum.committed_batch import committed_batch
+from barnabas.server.quorum.driver import Quorum
+from barnabas.server.quorum.metadata_log import whole_batches
 
 _BYTES: Final = 1 << 20
 
@@ -36,7 +36,7 @@ async def _follow_all_that_is_written(
 MUTANTS: Final = (
     Mutant(
         "a broker believes what its own controller has written before it is committed",
-        (Patch(metadata_observer, "_follow_own_controller", _follow_all_that_is_written),),
+        (Patch(observer, "_follow_own_controller", _follow_all_that_is_written),),
         seed=5,
         kinds=QUORUM,
         both_roles=True,

@@ -10,18 +10,19 @@ from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
 from tests.simulation.workload_cleaning import CleaningLoad
 from tests.simulation.workload_ledger import LedgerLoad
 
-from barnabas.broker import log_cleaning
-from barnabas.broker.log_starts import LogStarts
-from barnabas.broker.partition import Partition
-from barnabas.broker.partition_leader import LeaderRole
+from barnabas.broker.cleanup import compaction
+from barnabas.broker.logs.start_offsets import LogStarts
+from barnabas.broker.partitions.leader import LeaderRole
+from barnabas.broker.partitions.partition import Partition
 from barnabas.protocol.record_batch import RecordBatch
-from barnabas.storage import cleaner, retention
-from barnabas.storage.cleaner_filter import BatchFilter, _empty
-from barnabas.storage.cleaner_map import OffsetMap
-from barnabas.storage.cleaner_records import RawRecord, raw_records
-from barnabas.storage.cleaner_transactions import CleanedTransactions
-from barnabas.storage.segment import Segment
-from barnabas.storage.swap import SWAP_SUFFIX, CleanedSegment
+from barnabas.storage.compaction import cleaner
+from barnabas.storage.compaction.offset_map import OffsetMap
+from barnabas.storage.compaction.record_filter import BatchFilter, _empty
+from barnabas.storage.compaction.records import RawRecord, raw_records
+from barnabas.storage.compaction.transactions import CleanedTransactions
+from barnabas.storage.log import retention
+from barnabas.storage.log.segment_swap import SWAP_SUFFIX, CleanedSegment
+from barnabas.storage.segments.segment import Segment
 
 _LOAD: Final = CleaningLoad(
     partitions=2,
@@ -174,7 +175,7 @@ MUTANTS: Final = (
     ),
     _cleaning(
         "compaction does not wait for the high watermark",
-        wrapped(log_cleaning, "survey", _survey_everything),
+        wrapped(compaction, "survey", _survey_everything),
         seed=3,
         settings=_BEHIND,
     ),

@@ -8,14 +8,15 @@ from typing import Any, Final
 from tests.simulation.client_conversation import run_client_seed
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
 
-from barnabas.client import connection, fetching, transactions
-from barnabas.client.batcher import Batcher
-from barnabas.client.connection_core import ConnectionCore
-from barnabas.client.consumer import Consumer
-from barnabas.client.groups import membership, session
+from barnabas.client.consumer import Consumer, fetcher, group_membership
+from barnabas.client.groups import session
 from barnabas.client.groups.classic_member import ClassicMember
+from barnabas.client.network import connection
+from barnabas.client.network.connection_core import ConnectionCore
 from barnabas.client.offsets import list_offsets
 from barnabas.client.positions import Position
+from barnabas.client.producer import transactions
+from barnabas.client.producer.accumulator import Batcher
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.errors import ErrorCode
 
@@ -65,7 +66,7 @@ def _bug(name: str, *patches: Patch, seed: int = 1) -> Mutant:
 MUTANTS: Final = (
     _bug(
         "a consumer commits nothing of partitions in which nothing came",
-        wrapped(membership.Membership, "_commit_quietly", _commit_what_was_read),
+        wrapped(group_membership.Membership, "_commit_quietly", _commit_what_was_read),
         seed=3,
     ),
     _bug(
@@ -73,13 +74,13 @@ MUTANTS: Final = (
         Patch(Consumer, "rewind", _rewind_to_the_begin),
         seed=43,
     ),
-    _bug("a partition without a leader holds up the others", Patch(membership, "ask_for_offsets", _wait_for_all)),
+    _bug("a partition without a leader holds up the others", Patch(group_membership, "ask_for_offsets", _wait_for_all)),
     _bug("a reset moves on from where the user was", wrapped(Position, "go_to", _move_all_cursors)),
-    _bug("a consumer does not notice that a log was cut", Patch(fetching.Fetching, "_is_to_check", nothing), seed=1),
+    _bug("a consumer does not notice that a log was cut", Patch(fetcher.Fetching, "_is_to_check", nothing), seed=1),
     _bug("requests are sent in the newest version", Patch(ConnectionCore, "choose_version", _newest), seed=2),
-    _bug("a stale member epoch ends a consumer", Patch(membership, "_EPOCH_MOVED", frozenset()), seed=4),
-    _bug("a topic that is gone ends a consumer", Patch(fetching.Fetching, "_lasts", lambda *_: True)),
-    _bug("an error of the server ends a consumer", Patch(fetching, "may_pass", _is_retriable)),
+    _bug("a stale member epoch ends a consumer", Patch(group_membership, "_EPOCH_MOVED", frozenset()), seed=4),
+    _bug("a topic that is gone ends a consumer", Patch(fetcher.Fetching, "_lasts", lambda *_: True)),
+    _bug("an error of the server ends a consumer", Patch(fetcher, "may_pass", _is_retriable)),
     _bug("a broker that lost a producer's batches gets no more", Patch(Batcher, "_has_lost_before", nothing)),
     _bug(
         "an abort without an answer is followed by another epoch",

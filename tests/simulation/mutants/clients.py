@@ -8,9 +8,9 @@ import trio
 from tests.simulation import early_clients, lost_controllers
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing
 
-from barnabas.broker.handlers.create_topics import CreateTopicsHandler
-from barnabas.broker.metadata_cache import MetadataCache
-from barnabas.broker.metadata_relay import MetadataRelay
+from barnabas.broker.handlers.cluster.create_topics import CreateTopicsHandler
+from barnabas.broker.metadata.cache import MetadataCache
+from barnabas.broker.metadata.relay import MetadataRelay
 
 
 async def _ask_nobody(self: MetadataRelay) -> None:

@@ -10,13 +10,16 @@ from immutables import Map
 from tests.simulation import liveness
 from tests.simulation.mutants.mutant import QUORUM, STOPS, Mutant, Patch, nothing, wrapped
 
-from barnabas.broker.lifecycle_driver import LifecycleDriver
-from barnabas.broker.metadata_loader import MetadataLoader
-from barnabas.broker.partition_leader import LeaderRole
-from barnabas.controller import broker_heartbeat, brokers, driver, isr, partition_change
+from barnabas.broker.lifecycle.driver import LifecycleDriver
+from barnabas.broker.metadata.loader import MetadataLoader
+from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.controller import configs as controller_configs
+from barnabas.controller import driver
+from barnabas.controller.brokers import fencing, registration
 from barnabas.controller.handlers.envelope import EnvelopeHandler
-from barnabas.controller.partition_change import Election, Rules
+from barnabas.controller.partitions import alter_partition as isr
+from barnabas.controller.partitions import partition_change
+from barnabas.controller.partitions.partition_change import Election, Rules
 from barnabas.metadata import configs
 from barnabas.metadata.quotas import QuotasImage
 from barnabas.metadata.records import UserScramCredentialRecord
@@ -24,10 +27,10 @@ from barnabas.metadata.topics import PartitionImage
 from barnabas.metadata.users import UsersImage
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.replicated.runtime import Runtime
-from barnabas.server import definitions
-from barnabas.server.committed_batch import CommittedBatch
-from barnabas.server.quotas import ClientQuotas
-from barnabas.server.token_bucket import TokenBucket
+from barnabas.server.quorum.committed_batch import CommittedBatch
+from barnabas.server.quotas.limits import ClientQuotas
+from barnabas.server.quotas.token_bucket import TokenBucket
+from barnabas.server.settings import definitions
 
 
 def _answer_before_commit(original: Callable[..., None], runtime: Runtime[Any], decide: Any, done: Any) -> None:
@@ -123,7 +126,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "heartbeats are answered when everything is committed",
-        (wrapped(broker_heartbeat, "handle_broker_heartbeat", _wait_for_all_commits),),
+        (wrapped(fencing, "handle_broker_heartbeat", _wait_for_all_commits),),
         seed=13,
         kinds=("slow syncs",),
         pause=4.0,
@@ -157,7 +160,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "a broker that crashed counts as one that stopped",
-        (wrapped(brokers, "changes_with_incarnation", _as_after_a_clean_stop),),
+        (wrapped(registration, "changes_with_incarnation", _as_after_a_clean_stop),),
         seed=7,
         kinds=("host crash", "orderly stop"),
         replicas=(2, 2),

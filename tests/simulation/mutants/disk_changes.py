@@ -9,16 +9,19 @@ from typing import Any, Final
 from tests.simulation.disk_changes import blank, full_targets, layouts, unregistered
 from tests.simulation.mutants.mutant import Mutant, Patch, always, nothing, wrapped
 
-from barnabas.broker import first_records, log_directories, replica_changes
-from barnabas.broker.disk_space import DiskSpace
-from barnabas.broker.first_records import FirstRecords
-from barnabas.broker.partition import Partition
-from barnabas.broker.replica_moves import ReplicaMoves
-from barnabas.controller import balancer, brokers, topics
-from barnabas.controller.broker_loads import BrokerLoads
-from barnabas.server import format as formatting
-from barnabas.server import metadata_home
-from barnabas.server.log_dirs import log_directories as listed_directories
+from barnabas.broker import log_directories
+from barnabas.broker.log_dirs.replica_moves import ReplicaMoves
+from barnabas.broker.logs.disk_space import DiskSpace
+from barnabas.broker.partitions import first_records
+from barnabas.broker.partitions.first_records import FirstRecords
+from barnabas.broker.partitions.partition import Partition
+from barnabas.broker.replicas import metadata_changes
+from barnabas.controller.brokers import registration
+from barnabas.controller.partitions import balancer, topics
+from barnabas.controller.state.broker_loads import BrokerLoads
+from barnabas.server.quorum import metadata_directory
+from barnabas.server.settings.log_dirs import log_directories as listed_directories
+from barnabas.server.startup import format as formatting
 
 
 def _never_blank(original: Callable[..., Any], *args: Any) -> Any:
@@ -58,7 +61,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "a controller forgets the directory that its settings no longer list",
-        (Patch(metadata_home, "_dropped_home", nothing),),
+        (Patch(metadata_directory, "_dropped_home", nothing),),
         seed=1,
         alone=layouts.run,
         is_slow=True,
@@ -77,7 +80,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "a new log goes to the directory with the fewest logs, however full",
-        (Patch(replica_changes, "roomiest", _all),),
+        (Patch(metadata_changes, "roomiest", _all),),
         seed=1,
         alone=full_targets.new_replicas,
     ),
@@ -107,7 +110,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "an unregistered broker stays the leader of its partitions",
-        (Patch(brokers, "changes_after_unclean_shutdown", _none),),
+        (Patch(registration, "changes_after_unclean_shutdown", _none),),
         seed=2,
         alone=unregistered.run,
     ),

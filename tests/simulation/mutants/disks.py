@@ -11,15 +11,16 @@ from tests.simulation.mutants import alone
 from tests.simulation.mutants.mutant import Mutant, Patch, always, nothing, wrapped
 from tests.simulation.workload import Workload
 
-from barnabas.broker import assignment_sender
-from barnabas.broker.assignment_sender import AssignmentSender
-from barnabas.broker.disk_space import DiskSpace
-from barnabas.broker.returned_directories import ReturnedDirectories
-from barnabas.controller import broker_heartbeat, brokers, directories, isr, partition_change
-from barnabas.controller.state import ControllerState
+from barnabas.broker.log_dirs import assignment_sender
+from barnabas.broker.log_dirs.assignment_sender import AssignmentSender
+from barnabas.broker.log_dirs.recovered_directories import ReturnedDirectories
+from barnabas.broker.logs.disk_space import DiskSpace
+from barnabas.controller.brokers import directories, fencing, registration
+from barnabas.controller.partitions import alter_partition, partition_change
+from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.records import DIRECTORY_LOST
 from barnabas.metadata.topics import PartitionImage
-from barnabas.storage.future_log import FutureLog
+from barnabas.storage.log_dirs.future_log import FutureLog
 
 
 def _known_directories(state: Any, partition: Any, members: Any) -> tuple[bytes, ...]:
@@ -75,7 +76,7 @@ MUTANTS: Final = (
         "nobody learns where a replica went whose disk was replaced",
         (
             Patch(AssignmentSender, "assign", nothing),
-            Patch(isr, "_directories", _known_directories),
+            Patch(alter_partition, "_directories", _known_directories),
             Patch(ControllerState, "has_replica", _has_known_directory),
         ),
         seed=1,
@@ -92,7 +93,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "a controller takes no notice of a log directory that failed",
-        (Patch(broker_heartbeat, "directories_failed", _none),),
+        (Patch(fencing, "directories_failed", _none),),
         seed=1,
         alone=failed_directories.run,
     ),
@@ -110,7 +111,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "controllers count on replicas whose disk came back without their latest records",
-        (Patch(brokers, "changes_with_returned_directories", _none),),
+        (Patch(registration, "changes_with_returned_directories", _none),),
         seed=1,
         alone=returned_directories.run,
     ),

@@ -7,9 +7,9 @@ from typing import Final
 
 from tests.simulation.mutants.mutant import Mutant, Patch, always, wrapped
 
-from barnabas.broker.log_ownership import LogOwnership
-from barnabas.storage import swap
-from barnabas.storage.disk import Disk, StorageError
+from barnabas.broker.logs.ownership import LogOwnership
+from barnabas.storage.disk.disk import Disk, StorageError
+from barnabas.storage.log import segment_swap
 
 
 def _see_nothing(original: Callable[..., dict[str, int]], disk: Disk, directory: str) -> dict[str, int]:
@@ -29,7 +29,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "a log counts as empty when one of its files cannot be looked at",
-        (wrapped(swap, "_files", _see_nothing),),
+        (wrapped(segment_swap, "_files", _see_nothing),),
         seed=1,
         is_common=True,
         kinds=("unplugged segment",),

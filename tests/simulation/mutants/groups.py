@@ -9,13 +9,13 @@ from tests.simulation import faults, faults_machines, standing_still
 from tests.simulation.mutants.mutant import Mutant, Patch, always, nothing, wrapped
 from tests.simulation.workload_groups import Group, GroupLoad
 
-from barnabas.broker.shards.loading import ShardLoader
-from barnabas.broker.shards.shard import Shard
+from barnabas.broker.coordinators.loading import ShardLoader
+from barnabas.broker.coordinators.shard import Shard
 from barnabas.client.groups import classic_member
 from barnabas.client.groups.assignors import ASSIGNORS, assign_sticky
-from barnabas.replicated.groups import offsets_commit
+from barnabas.replicated.groups.consumer.reconciliation import _Step
 from barnabas.replicated.groups.machine import GroupCoordinator
-from barnabas.replicated.groups.reconciliation import _Step
+from barnabas.replicated.groups.offsets import commit
 
 
 def _answer_at_once(original: Callable[..., None], shard: Shard[Any], pending: Any, decide: Any) -> None:
@@ -75,7 +75,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "whoever was a member may commit",
-        (Patch(offsets_commit, "check_commit", nothing),),
+        (Patch(commit, "check_commit", nothing),),
         seed=12,
         kinds=("clients pause",),
         pause=2.0,

@@ -18,7 +18,7 @@ from typing import Any, Final
 from tests.simulation.mutants import alone
 from tests.simulation.mutants.mutant import Mutant, Patch
 
-from barnabas.broker.partition import Partition
+from barnabas.broker.partitions.partition import Partition
 
 
 def _follow_old_metadata(self: Partition, state: Any, now: float) -> bool:

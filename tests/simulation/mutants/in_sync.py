@@ -7,8 +7,8 @@ from typing import Final
 from tests.simulation.mutants import alone
 from tests.simulation.mutants.mutant import Mutant, Patch
 
-from barnabas.broker.isr import FollowerProgress, Isr, IsrChange
-from barnabas.broker.partition_leader import LeaderRole
+from barnabas.broker.partitions.isr import FollowerProgress, Isr, IsrChange
+from barnabas.broker.partitions.leader import LeaderRole
 
 
 def _wait_for_nobody(self: LeaderRole, now: float) -> bool:

@@ -8,7 +8,7 @@ from typing import Any, Final
 from tests.simulation import logins
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 
-from barnabas.client import authentication
+from barnabas.client.authentication import handshake
 from barnabas.metadata.records import RemoveDelegationTokenRecord
 from barnabas.metadata.users import UsersImage
 
@@ -27,7 +27,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "logins are renewed when they have ended",
-        (Patch(authentication, "_SHARE_OF_LIFETIME", 1.1),),
+        (Patch(handshake, "_SHARE_OF_LIFETIME", 1.1),),
         seed=1,
         alone=logins.run_seed,
         is_slow=True,

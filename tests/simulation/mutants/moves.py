@@ -10,13 +10,13 @@ from typing import Any, Final
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 from tests.simulation.workload_cleaning import CleaningLoad
 
-from barnabas.broker.log_starts import LogStarts
-from barnabas.broker.partition_leader import LeaderRole
-from barnabas.broker.replica_changes import ReplicaChanges
-from barnabas.broker.replication_throttle import Throttle
-from barnabas.broker.shards.loading import ShardLoader
-from barnabas.controller import partition_change, reassignment
-from barnabas.controller.replica_moves import completed, taken_back
+from barnabas.broker.coordinators.loading import ShardLoader
+from barnabas.broker.fetch.replication_throttle import Throttle
+from barnabas.broker.logs.start_offsets import LogStarts
+from barnabas.broker.partitions.leader import LeaderRole
+from barnabas.broker.replicas.metadata_changes import ReplicaChanges
+from barnabas.controller.partitions import partition_change, reassignment
+from barnabas.controller.partitions.reassignment_steps import completed, taken_back
 from barnabas.metadata.topics import PartitionImage
 
 _LOAD: Final = {"topic_pause": 0.3, "producers": 3, "features": frozenset[str]()}

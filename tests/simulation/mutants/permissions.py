@@ -9,13 +9,13 @@ from typing import Any, Final
 from tests.simulation import intruder, permissions, twin_clusters
 from tests.simulation.mutants.mutant import Mutant, wrapped
 
-from barnabas.broker.fetch_session import FetchSession
+from barnabas.broker.fetch.fetch_session import FetchSession
 from barnabas.controller import process
 from barnabas.metadata.acls import AclsImage
 from barnabas.metadata.records import RemoveAccessControlEntryRecord
 from barnabas.protocol.acls import AclOperation, AclResource
 from barnabas.protocol.errors import ErrorCode
-from barnabas.server.permissions import groups, topics
+from barnabas.server.authorization import groups, topics
 from barnabas.server.rights import Subject
 
 _FIRST: Final[dict[tuple[Subject, Any], bool]] = {}

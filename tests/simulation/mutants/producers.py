@@ -6,7 +6,7 @@ from typing import Final
 
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing
 
-from barnabas.broker.refused_batches import RefusedBatches
+from barnabas.broker.partitions.refused_batches import RefusedBatches
 
 MUTANTS: Final = (
     Mutant(

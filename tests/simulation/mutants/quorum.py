@@ -8,18 +8,18 @@ from typing import Any, Final
 from tests.simulation.mutants import alone
 from tests.simulation.mutants.mutant import POWER, QUORUM, Mutant, Patch, nothing, wrapped
 
-from barnabas.raft import fetching
-from barnabas.raft.candidate import Candidate
-from barnabas.raft.follower import Follower
-from barnabas.raft.leader import Leader
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.progress import majority_offset
-from barnabas.raft.prospective import Prospective
 from barnabas.raft.quorum_state import QuorumState
-from barnabas.raft.unattached import Unattached
+from barnabas.raft.roles import fetching
+from barnabas.raft.roles.candidate import Candidate
+from barnabas.raft.roles.follower import Follower
+from barnabas.raft.roles.leader import Leader
+from barnabas.raft.roles.prospective import Prospective
+from barnabas.raft.roles.unattached import Unattached
 from barnabas.raft.voter_changes import VoterChanges
 from barnabas.raft.voters import VoterHistory, VoterSet
-from barnabas.server.metadata_log import MetadataLog
+from barnabas.server.quorum.metadata_log import MetadataLog
 
 
 def _commit_without_majority(self: Leader) -> None:

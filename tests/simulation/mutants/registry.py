@@ -8,10 +8,11 @@ from typing import Any, Final
 from tests.simulation import one_registry, registry
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 
-from barnabas.registry import compatibility, search
+from barnabas.registry import compatibility
+from barnabas.registry.decisions import search
 from barnabas.registry.formats.library import Library
-from barnabas.registry.log_reader import LogReader
-from barnabas.registry.log_writer import LogWriter
+from barnabas.registry.log.reader import LogReader
+from barnabas.registry.log.writer import LogWriter
 
 
 class _AnyEnd(int):

@@ -9,8 +9,8 @@ from tests.simulation.run import run_seed
 from tests.simulation.upgrading import drawn_upgrade
 
 from barnabas.controller import features
-from barnabas.controller.state import ControllerState
-from barnabas.server.image_snapshots import ImageSnapshots
+from barnabas.controller.state.state import ControllerState
+from barnabas.server.quorum.image_snapshots import ImageSnapshots
 
 
 def _upgrade(seed: int) -> None:

@@ -9,11 +9,11 @@ from weakref import WeakKeyDictionary
 from tests.simulation.mutants import alone
 from tests.simulation.mutants.mutant import DIVERGING, Mutant, Patch, always, nothing, wrapped
 
-from barnabas.broker import pending_fetch
-from barnabas.broker.fetcher import Fetched, FetchedPartition
-from barnabas.broker.fetcher_task import LeaderFetcher
-from barnabas.broker.partition import NO_EPOCH, Partition
-from barnabas.broker.pending_fetch import PendingFetch
+from barnabas.broker.fetch import delayed_fetch
+from barnabas.broker.fetch.delayed_fetch import PendingFetch
+from barnabas.broker.partitions.partition import NO_EPOCH, Partition
+from barnabas.broker.replication.replica_fetcher import Fetched, FetchedPartition
+from barnabas.broker.replication.replica_fetcher_task import LeaderFetcher
 from barnabas.protocol.record_batch import iter_batches
 
 
@@ -90,7 +90,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "followers of other leader epochs are believed",
-        (wrapped(Partition, "check", _serve_any_epoch), Patch(pending_fetch, "diverging_epoch", nothing)),
+        (wrapped(Partition, "check", _serve_any_epoch), Patch(delayed_fetch, "diverging_epoch", nothing)),
         seed=12,
     ),
     Mutant(

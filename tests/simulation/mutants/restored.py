@@ -9,10 +9,10 @@ from typing import Any, Final
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 from tests.simulation.restored import run_restored
 
-from barnabas.broker import restored_metadata
-from barnabas.broker.certain_ends import CertainEnds
-from barnabas.broker.log_doubt import LogEnd
-from barnabas.broker.restored_metadata import RestoredMetadata
+from barnabas.broker.replicas import restored_metadata
+from barnabas.broker.replicas.restored_metadata import RestoredMetadata
+from barnabas.broker.restore.agreed_offsets import CertainEnds
+from barnabas.broker.restore.leader_claims import LogEnd
 
 
 def _believe_any_log(

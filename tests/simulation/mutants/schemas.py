@@ -8,8 +8,8 @@ from typing import Any, Final
 from tests.simulation import schema_validation
 from tests.simulation.mutants.mutant import Mutant, wrapped
 
-from barnabas.broker.schema_checks import SchemaChecks
-from barnabas.broker.schema_ids import Claim
+from barnabas.broker.produce.schema_ids import Claim
+from barnabas.broker.produce.schema_validation import SchemaChecks
 from barnabas.protocol.errors import ErrorCode, WireError
 
 

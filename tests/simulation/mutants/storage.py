@@ -10,12 +10,12 @@ from tests.simulation.disk import Loss
 from tests.simulation.mutants.mutant import DIVERGING, POWER, Mutant, Patch, nothing, wrapped
 
 from barnabas.protocol.record_batch import RecordBatch
-from barnabas.storage import log_load
-from barnabas.storage.deferred import Flush
-from barnabas.storage.log import PartitionLog
-from barnabas.storage.producer_state import ProducerStates
-from barnabas.storage.recovery import _Opening
-from barnabas.storage.segment import Segment
+from barnabas.storage.log.deferred import Flush
+from barnabas.storage.log.partition_log import PartitionLog
+from barnabas.storage.log.recovery import _Opening
+from barnabas.storage.log_dirs import loading
+from barnabas.storage.producers.state import ProducerStates
+from barnabas.storage.segments.segment import Segment
 
 
 def _without_producers(original: Callable[..., PartitionLog], *args: Any, **kwargs: Any) -> PartitionLog:
@@ -98,7 +98,7 @@ MUTANTS: Final = (
     Mutant("duplicates are not recognised", (Patch(ProducerStates, "check", nothing),), seed=3),
     Mutant(
         "a log that is opened has no producers",
-        (wrapped(log_load, "open_log", _without_producers),),
+        (wrapped(loading, "open_log", _without_producers),),
         seed=5,
         is_common=True,
     ),

@@ -11,14 +11,14 @@ from tests.simulation import faults, workload_transactions
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 from tests.simulation.workload_transactions import TransactionLoad
 
-from barnabas.broker.partition import Partition
-from barnabas.broker.shards import loading
-from barnabas.replicated.groups.offsets import Offsets
+from barnabas.broker.coordinators import loading
+from barnabas.broker.partitions.partition import Partition
+from barnabas.replicated.groups.offsets.state import Offsets
 from barnabas.replicated.transactions.machine import TransactionCoordinator
 from barnabas.replicated.transactions.marker_order import MarkerOrder
 from barnabas.replicated.transactions.marker_queue import MarkerQueue
 from barnabas.replicated.transactions.metadata import TransactionMetadata
-from barnabas.storage.log import PartitionLog
+from barnabas.storage.log.partition_log import PartitionLog
 
 
 def _leave_one_out(original: Callable[..., None], queue: MarkerQueue, order: MarkerOrder) -> None:

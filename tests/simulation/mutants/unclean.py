@@ -8,12 +8,13 @@ from typing import Any, Final
 
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
 
-from barnabas.broker import pending_fetch
-from barnabas.broker.partition import NO_EPOCH
-from barnabas.broker.partition_follower import FollowerRole
-from barnabas.controller import controller, partition_change
+from barnabas.broker.fetch import delayed_fetch
+from barnabas.broker.partitions.follower import FollowerRole
+from barnabas.broker.partitions.partition import NO_EPOCH
+from barnabas.controller import controller
+from barnabas.controller.partitions import partition_change
 from barnabas.metadata.records import PartitionChangeRecord
-from barnabas.storage.log import PartitionLog
+from barnabas.storage.log.partition_log import PartitionLog
 
 
 def _nobody(state: Any, most: int = 0) -> Iterator[PartitionChangeRecord]:
@@ -41,7 +42,7 @@ MUTANTS: Final = (
     ),
     _lone(
         "only the ends of logs tell followers where they diverged",
-        (wrapped(pending_fetch, "diverging_epoch", _end_without_epoch),),
+        (wrapped(delayed_fetch, "diverging_epoch", _end_without_epoch),),
         seed=4,
     ),
     _lone(

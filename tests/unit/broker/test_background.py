@@ -9,12 +9,12 @@ import trio
 from trio.testing import wait_all_tasks_blocked
 
 from barnabas.broker.background import EventLoopBackground
-from barnabas.broker.log_housekeeping import HousekeepingConfig, LogHousekeeping
-from barnabas.broker.replica_metrics import add_replica_metrics
+from barnabas.broker.cleanup.housekeeping import HousekeepingConfig, LogHousekeeping
+from barnabas.broker.metrics.replicas import add_replica_metrics
 from barnabas.protocol.errors import ErrorCode
-from barnabas.server.metrics import Metrics
-from barnabas.storage.checkpoint import HIGH_WATERMARKS
-from barnabas.storage.disk import StorageError
+from barnabas.server.monitoring.metrics import Metrics
+from barnabas.storage.disk.checkpoint import HIGH_WATERMARKS
+from barnabas.storage.disk.disk import StorageError
 from broker_harness import BrokerHarness, batch
 
 

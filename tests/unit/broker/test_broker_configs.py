@@ -7,11 +7,11 @@ from typing import Any, cast
 import pytest
 
 from barnabas.broker.config import replica_config
-from barnabas.broker.config_view import ConfigView, dynamic_broker_configs, parse_log_config
-from barnabas.broker.handlers.alter_configs import AlterConfigsHandler
-from barnabas.broker.handlers.describe_configs import DescribeConfigsHandler
-from barnabas.broker.handlers.list_config_resources import ListConfigResourcesHandler
-from barnabas.broker.metadata_cache import MetadataCache
+from barnabas.broker.dynamic_config import ConfigView, dynamic_broker_configs, parse_log_config
+from barnabas.broker.handlers.configs.alter_configs import AlterConfigsHandler
+from barnabas.broker.handlers.configs.describe_configs import DescribeConfigsHandler
+from barnabas.broker.handlers.configs.list_config_resources import ListConfigResourcesHandler
+from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.records import ConfigRecord, TopicRecord
 from barnabas.metadata.topic_configs import listed_configs, topic_configs
@@ -21,8 +21,8 @@ from barnabas.protocol.messages.alter_configs import AlterConfigsRequest
 from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResponse
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from barnabas.protocol.messages.list_config_resources import ListConfigResourcesRequest
-from barnabas.server.definitions import node_definitions
-from barnabas.server.settings import Settings
+from barnabas.server.settings.definitions import node_definitions
+from barnabas.server.settings.settings import Settings
 from barnabas.storage.config import LogConfig
 
 TOPIC, BROKER, LOGGER, CLIENT_METRICS, GROUP = 2, 4, 8, 16, 32

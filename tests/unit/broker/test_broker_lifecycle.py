@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from barnabas.broker.lifecycle import (
+from barnabas.broker.lifecycle.heartbeats import (
     MAX_BACKOFF,
     MIN_BACKOFF,
     QUORUM_SILENCE,

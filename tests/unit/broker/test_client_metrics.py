@@ -12,7 +12,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.push_telemetry import PushTelemetryRequest
 from barnabas.protocol.otlp import Kind, Point
 from barnabas.protocol.types import METADATA_TOPIC_UUID, ZERO_UUID
-from barnabas.server.client_subscriptions import parse_subscription
+from barnabas.server.settings.client_subscriptions import parse_subscription
 
 ID, PEER = b"i" * 16, "10.0.0.1:5000"
 WANTED = Wanted(("org.apache.kafka.producer.",), 60_000)

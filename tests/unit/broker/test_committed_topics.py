@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.broker.handlers.committed_topics import indexes, without_missing
+from barnabas.broker.handlers.groups.committed_topics import indexes, without_missing
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.txn_offset_commit import TxnOffsetCommitRequest
 from barnabas.protocol.types import ZERO_UUID

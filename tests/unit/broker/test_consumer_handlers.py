@@ -6,14 +6,14 @@ from typing import Any, cast
 
 import pytest
 
-from barnabas.broker.handlers.consumer_group_describe import ConsumerGroupDescribeHandler
-from barnabas.broker.handlers.consumer_group_heartbeat import ConsumerGroupHeartbeatHandler
-from barnabas.broker.shards.coordinators import partition_of
+from barnabas.broker.coordinators.coordinators import partition_of
+from barnabas.broker.handlers.groups.consumer_group_describe import ConsumerGroupDescribeHandler
+from barnabas.broker.handlers.groups.consumer_group_heartbeat import ConsumerGroupHeartbeatHandler
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.consumer_group_describe import ConsumerGroupDescribeRequest
 from barnabas.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from barnabas.replicated.groups.consumer_config import ConsumerConfig
-from barnabas.server.permissions.operations import ON_GROUP
+from barnabas.server.authorization.operations import ON_GROUP
 from consumer_groups import ConsumerGroupsHarness
 from fake_coordinators import FakeCoordinators, ask
 

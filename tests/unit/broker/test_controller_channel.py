@@ -10,12 +10,12 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from barnabas.broker.alter_partition import AlterPartitionSender
-from barnabas.broker.controller_channel import ControllerChannel, ControllerUnavailable, NodeAddress
-from barnabas.broker.forwarding import Forwarder, Origin, patience_of
-from barnabas.broker.isr import IsrChange
-from barnabas.broker.lifecycle import BrokerLifecycle, BrokerState
-from barnabas.broker.lifecycle_driver import BrokerIdentity, LifecycleDriver
+from barnabas.broker.channels.controller_channel import ControllerChannel, ControllerUnavailable, NodeAddress
+from barnabas.broker.channels.forwarding import Forwarder, Origin, patience_of
+from barnabas.broker.lifecycle.driver import BrokerIdentity, LifecycleDriver
+from barnabas.broker.lifecycle.heartbeats import BrokerLifecycle, BrokerState
+from barnabas.broker.partitions.alter_partition import AlterPartitionSender
+from barnabas.broker.partitions.isr import IsrChange
 from barnabas.metadata.cluster import BrokerRegistration
 from barnabas.metadata.records import RegisterBrokerRecord
 from barnabas.net.memory import MemoryNetwork
@@ -28,11 +28,11 @@ from barnabas.protocol.messages.broker_registration import BrokerRegistrationReq
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.describe_quorum import DescribeQuorumRequest
 from barnabas.protocol.messages.envelope import EnvelopeRequest, EnvelopeResponse
-from barnabas.server.dispatch import ApiTable, Request
-from barnabas.server.endpoints import ListenerAddress
-from barnabas.server.listener import Server
-from barnabas.server.principal import Principal
-from barnabas.server.settings import Settings
+from barnabas.server.authentication.principal import Principal
+from barnabas.server.listeners.listener import Server
+from barnabas.server.requests.dispatch import ApiTable, Request
+from barnabas.server.settings.endpoints import ListenerAddress
+from barnabas.server.settings.settings import Settings
 from barnabas.server.timers import Timers
 from logs import capture_logs
 

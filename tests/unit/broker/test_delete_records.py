@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from barnabas.broker.handlers.delete_records import DeleteRecordsHandler
+from barnabas.broker.handlers.records.delete_records import DeleteRecordsHandler
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.delete_records import DeleteRecordsRequest
 from barnabas.protocol.record_batch import RecordBatch
-from barnabas.storage.checkpoint import LOG_START_OFFSETS
+from barnabas.storage.disk.checkpoint import LOG_START_OFFSETS
 from broker_harness import BrokerHarness, FakeRequest, batch, fetched, fill, follow
 
 

@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
-from barnabas.broker.handlers.describe_log_dirs import DescribeLogDirsHandler
+from barnabas.broker.handlers.cluster.describe_log_dirs import DescribeLogDirsHandler
 from barnabas.protocol import codec
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.log_dirs import LogDirsAnswer
 from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest, DescribeLogDirsResponse
 from barnabas.server.environment import in_thread
-from barnabas.storage.disk import StorageError
+from barnabas.storage.disk.disk import StorageError
 from broker_harness import NOW_MS, BrokerHarness, FakeRequest, batch
 
 Asked = DescribeLogDirsRequest.DescribableLogDirTopic

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 import trio
 
-from barnabas.broker.assignment_sender import AssignmentSender
-from barnabas.broker.controller_channel import ControllerUnavailable
-from barnabas.broker.directory_assignments import (
+from barnabas.broker.channels.controller_channel import ControllerUnavailable
+from barnabas.broker.log_dirs.assignment_sender import AssignmentSender
+from barnabas.broker.log_dirs.assignments import (
     MAX_PAUSE,
     MIN_PAUSE,
     MOST_IN_REQUEST,
@@ -30,7 +30,7 @@ from barnabas.metadata.records import (
 )
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.assign_replicas_to_dirs import AssignReplicasToDirsResponse
-from barnabas.storage.disk import StorageError
+from barnabas.storage.disk.disk import StorageError
 from broker_harness import DIRECTORY_ID, NOW_MS, BrokerHarness
 
 TOPIC, A, B = b"t" * 16, b"a" * 16, b"b" * 16

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.broker.disk_space import MOST_KEPT_FREE, Room
+from barnabas.broker.logs.disk_space import MOST_KEPT_FREE, Room
 from barnabas.protocol.errors import ErrorCode
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.disk.real_disk import RealDisk
 from broker_harness import BrokerHarness, batch, fill, produced, values
 
 GIB = 1 << 30

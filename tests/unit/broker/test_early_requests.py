@@ -10,14 +10,14 @@ from functools import partial
 import trio
 from trio.testing import MockClock
 
-from barnabas.broker.early_requests import EarlyRequests
+from barnabas.broker.lifecycle.early_requests import EarlyRequests
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
 from barnabas.protocol.messages.sasl_handshake import SaslHandshakeRequest, SaslHandshakeResponse
-from barnabas.server.dispatch import Request
+from barnabas.server.requests.dispatch import Request
 from server_harness import RawClient, ServerHarness
 
 PATIENCE = 5.0

@@ -9,7 +9,7 @@ import pytest
 
 from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode
-from barnabas.storage.disk import LogSlice, StorageError
+from barnabas.storage.disk.disk import LogSlice, StorageError
 from broker_harness import BrokerHarness, batch, fetched, fill, follow, told, values
 
 

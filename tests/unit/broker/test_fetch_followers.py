@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.broker.replication_throttle import PORTION_SECONDS
+from barnabas.broker.fetch.replication_throttle import PORTION_SECONDS
 from barnabas.protocol.errors import ErrorCode
 from broker_harness import BrokerHarness, fetched, fill, follow, values
 

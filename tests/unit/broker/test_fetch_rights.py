@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from barnabas.broker.fetch_session import NO_SESSION, FetchSessionCache
-from barnabas.broker.handlers.fetch import open_context
+from barnabas.broker.fetch.fetch_session import NO_SESSION, FetchSessionCache
+from barnabas.broker.handlers.records.fetch import open_context
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.fetch import FetchRequest
 

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from barnabas.broker import fetch_session
-from barnabas.broker.fetch_session import FetchContext, FetchSession, FetchSessionCache, next_epoch
+from barnabas.broker.fetch import fetch_session
+from barnabas.broker.fetch.fetch_session import FetchContext, FetchSession, FetchSessionCache, next_epoch
 from barnabas.protocol.errors import ErrorCode, WireError
 
 FULL, FINAL = 0, -1

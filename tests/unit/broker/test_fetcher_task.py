@@ -11,10 +11,10 @@ import trio
 from trio.testing import MockClock, wait_all_tasks_blocked
 
 from barnabas.broker.background import EventLoopBackground
-from barnabas.broker.controller_channel import NodeAddress
-from barnabas.broker.fetcher import FetchLimits
-from barnabas.broker.fetcher_task import ReplicaFetchers
-from barnabas.broker.lost_leaders import LostLeaders
+from barnabas.broker.channels.controller_channel import NodeAddress
+from barnabas.broker.metadata.lost_leaders import LostLeaders
+from barnabas.broker.replication.replica_fetcher import FetchLimits
+from barnabas.broker.replication.replica_fetcher_task import ReplicaFetchers
 from barnabas.metadata.records import PartitionRecord, TopicRecord
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.record_batch import RecordBatch

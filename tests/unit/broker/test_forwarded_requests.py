@@ -11,8 +11,8 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from barnabas.broker.controller_channel import ControllerUnavailable
-from barnabas.broker.forwarding import Origin, UnsupportedByController, address_bytes
+from barnabas.broker.channels.controller_channel import ControllerUnavailable
+from barnabas.broker.channels.forwarding import Origin, UnsupportedByController, address_bytes
 from barnabas.broker.handlers.forward import ForwardHandler
 from barnabas.protocol import codec
 from barnabas.protocol.errors import ErrorCode
@@ -25,7 +25,7 @@ from barnabas.protocol.messages.describe_quorum import DescribeQuorumRequest
 from barnabas.protocol.messages.elect_leaders import ElectLeadersRequest, ElectLeadersResponse
 from barnabas.protocol.messages.unregister_broker import UnregisterBrokerRequest
 from barnabas.protocol.messages.update_features import UpdateFeaturesRequest
-from barnabas.server.principal import ANONYMOUS, BROKER, Principal
+from barnabas.server.authentication.principal import ANONYMOUS, BROKER, Principal
 
 CREATE = CreateTopicsRequest(
     topics=[CreateTopicsRequest.CreatableTopic(name="a"), CreateTopicsRequest.CreatableTopic(name="b")]

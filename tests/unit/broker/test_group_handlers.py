@@ -7,16 +7,16 @@ from typing import Any, cast
 
 import pytest
 
-from barnabas.broker.handlers.delete_groups import DeleteGroupsHandler
-from barnabas.broker.handlers.describe_groups import DescribeGroupsHandler
-from barnabas.broker.handlers.heartbeat import HeartbeatHandler
-from barnabas.broker.handlers.join_group import JoinGroupHandler
-from barnabas.broker.handlers.leave_group import LeaveGroupHandler
-from barnabas.broker.handlers.list_groups import ListGroupsHandler
-from barnabas.broker.handlers.offset_commit import OffsetCommitHandler
-from barnabas.broker.handlers.offset_delete import OffsetDeleteHandler
-from barnabas.broker.handlers.offset_fetch import OffsetFetchHandler
-from barnabas.broker.handlers.sync_group import SyncGroupHandler
+from barnabas.broker.handlers.groups.delete_groups import DeleteGroupsHandler
+from barnabas.broker.handlers.groups.describe_groups import DescribeGroupsHandler
+from barnabas.broker.handlers.groups.heartbeat import HeartbeatHandler
+from barnabas.broker.handlers.groups.join_group import JoinGroupHandler
+from barnabas.broker.handlers.groups.leave_group import LeaveGroupHandler
+from barnabas.broker.handlers.groups.list_groups import ListGroupsHandler
+from barnabas.broker.handlers.groups.offset_commit import OffsetCommitHandler
+from barnabas.broker.handlers.groups.offset_delete import OffsetDeleteHandler
+from barnabas.broker.handlers.groups.offset_fetch import OffsetFetchHandler
+from barnabas.broker.handlers.groups.sync_group import SyncGroupHandler
 from barnabas.protocol.api_keys import API_VERSIONS
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage
@@ -25,7 +25,7 @@ from barnabas.protocol.messages.describe_groups import DescribeGroupsRequest
 from barnabas.protocol.messages.list_groups import ListGroupsRequest
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest
 from barnabas.replicated.groups.config import GroupConfig
-from barnabas.server.permissions.operations import ON_GROUP
+from barnabas.server.authorization.operations import ON_GROUP
 from fake_coordinators import FakeCoordinators, ask, name_of
 from group_harness import GroupHarness
 from group_requests import commit, delete_offsets, heartbeat, join, leave, sync

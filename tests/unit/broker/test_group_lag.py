@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from barnabas.broker.group_lag import lags_of, largest
+from barnabas.broker.groups.lag import lags_of, largest
 
 
 def test_lags_of_a_topics_partitions_add_up() -> None:

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 
 import pytest
 
-from barnabas.broker.isr import IsrChange
-from barnabas.broker.partition_leader import LeaderRole
+from barnabas.broker.partitions.isr import IsrChange
+from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.protocol.errors import ErrorCode
 
 LAG = 30.0

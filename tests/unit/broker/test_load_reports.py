@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.broker.load_reports import LoadReports
-from barnabas.controller.broker_loads import BrokerLoads
+from barnabas.broker.lifecycle.load_reports import LoadReports
+from barnabas.controller.state.broker_loads import BrokerLoads
 from barnabas.protocol import codec
 from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
 from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse

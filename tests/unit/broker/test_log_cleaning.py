@@ -10,14 +10,14 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from barnabas.broker.cleaner_metrics import add_cleaner_metrics
+from barnabas.broker.cleanup.compaction import CleanerConfig, LogCleaner
 from barnabas.broker.config import cleaner_config
-from barnabas.broker.log_cleaning import CleanerConfig, LogCleaner
+from barnabas.broker.metrics.compaction import add_cleaner_metrics
 from barnabas.protocol.record_builder import build_batch
-from barnabas.server.metrics import Metrics
-from barnabas.server.settings import Settings
-from barnabas.storage.checkpoint import CLEANER_OFFSETS, parse_offsets
-from barnabas.storage.disk import StorageError
+from barnabas.server.monitoring.metrics import Metrics
+from barnabas.server.settings.settings import Settings
+from barnabas.storage.disk.checkpoint import CLEANER_OFFSETS, parse_offsets
+from barnabas.storage.disk.disk import StorageError
 from broker_harness import DIRECTORY_ID, BrokerHarness
 from compaction import records_of
 

@@ -9,9 +9,9 @@ import pytest
 
 from barnabas.broker.log_directories import LogDirectories
 from barnabas.server.failure import NodeFailure
-from barnabas.server.format import format_directory
-from barnabas.server.settings import Settings
-from barnabas.storage.real_disk import RealDisk
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.format import format_directory
+from barnabas.storage.disk.real_disk import RealDisk
 
 CLEAN = ".kafka_cleanshutdown"
 

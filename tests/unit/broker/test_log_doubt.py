@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from barnabas.broker.log_doubt import LEAP, LogEnd, Verdict, epoch_to_claim, judge
+from barnabas.broker.restore.leader_claims import LEAP, LogEnd, Verdict, epoch_to_claim, judge
 
 
 @dataclass(frozen=True)

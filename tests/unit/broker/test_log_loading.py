@@ -10,17 +10,17 @@ from typing import Any
 import pytest
 from trio.testing import MockClock
 
-from barnabas.broker.log_loading import LogLoader
-from barnabas.broker.removals import Removals
+from barnabas.broker.logs.deletion import Removals
+from barnabas.broker.logs.loading import LogLoader
 from barnabas.protocol.record_batch import parse_batch
 from barnabas.protocol.record_builder import build_batch
 from barnabas.storage.config import LogConfig
-from barnabas.storage.disk import StorageError
-from barnabas.storage.log_directory import LogDirectory, format_directory
-from barnabas.storage.log_load import LogLoad
-from barnabas.storage.log_manager import LogManager
-from barnabas.storage.real_disk import RealDisk
-from barnabas.storage.set_aside import set_aside_in
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.log_directory import LogDirectory, format_directory
+from barnabas.storage.disk.real_disk import RealDisk
+from barnabas.storage.log_dirs.loading import LogLoad
+from barnabas.storage.log_dirs.log_manager import LogManager
+from barnabas.storage.log_dirs.stray_logs import set_aside_in
 
 OLD, NEW, OTHER = b"o" * 16, b"n" * 16, b"x" * 16
 STRAY, DELETED = f"t-0.{OLD.hex()}-stray", f"t-0.{OLD.hex()}-delete"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from barnabas.broker.lost_leaders import LostLeaders
+from barnabas.broker.metadata.lost_leaders import LostLeaders
 
 
 class Registered:

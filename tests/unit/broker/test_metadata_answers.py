@@ -8,10 +8,10 @@ from typing import Any, cast
 import pytest
 import trio
 
-from barnabas.broker.handlers.describe_cluster import DescribeClusterHandler
-from barnabas.broker.handlers.describe_topic_partitions import DescribeTopicPartitionsHandler
-from barnabas.broker.handlers.metadata import MetadataHandler
-from barnabas.broker.metadata_cache import MetadataCache
+from barnabas.broker.handlers.cluster.describe_cluster import DescribeClusterHandler
+from barnabas.broker.handlers.cluster.describe_topic_partitions import DescribeTopicPartitionsHandler
+from barnabas.broker.handlers.cluster.metadata import MetadataHandler
+from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.records import (
     BrokerRegistrationChangeRecord,

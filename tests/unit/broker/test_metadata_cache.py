@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from barnabas.broker.metadata_cache import MetadataCache
-from barnabas.broker.metadata_loader import MetadataLoader, whole_image_delta
+from barnabas.broker.metadata.cache import MetadataCache
+from barnabas.broker.metadata.loader import MetadataLoader, whole_image_delta
 from barnabas.metadata.records import (
     Endpoint,
     MetadataRecord,
@@ -20,7 +20,7 @@ from barnabas.metadata.records import (
 )
 from barnabas.metadata.topics_delta import LocalChanges
 from barnabas.raft.log_view import EpochOffset
-from barnabas.server.committed_batch import CommittedBatch
+from barnabas.server.quorum.committed_batch import CommittedBatch
 
 TOPIC = TopicRecord(name="t", topic_id=b"t" * 16)
 PARTITION = PartitionRecord(

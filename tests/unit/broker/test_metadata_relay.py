@@ -10,15 +10,15 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from barnabas.broker.metadata_cache import MetadataCache
-from barnabas.broker.metadata_loader import MetadataLoader
-from barnabas.broker.metadata_relay import MetadataLogReader, MetadataRelay
+from barnabas.broker.metadata.cache import MetadataCache
+from barnabas.broker.metadata.loader import MetadataLoader
+from barnabas.broker.metadata.relay import MetadataLogReader, MetadataRelay
 from barnabas.metadata.records import encode_record
 from barnabas.net.memory import MemoryNetwork
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.types import METADATA_TOPIC_UUID
-from barnabas.server.committed_batch import CommittedBatch
+from barnabas.server.quorum.committed_batch import CommittedBatch
 from images import broker
 
 SESSION_SECONDS = 3.0

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.broker import peer_addresses
-from barnabas.broker.peer_addresses import PeerAddresses
+from barnabas.broker.metadata import peer_addresses
+from barnabas.broker.metadata.peer_addresses import PeerAddresses
 from broker_harness import BrokerHarness
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.produce import ProduceRequest
-from barnabas.storage.disk import StorageError
+from barnabas.storage.disk.disk import StorageError
 from broker_harness import NOW_MS, BrokerHarness, FakeRequest, batch, fetched, produced, values
 
 

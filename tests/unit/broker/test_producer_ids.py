@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 import trio
 
-from barnabas.broker.controller_channel import ControllerUnavailable
-from barnabas.broker.handlers.init_producer_id import InitProducerIdHandler
-from barnabas.broker.producer_ids import ProducerIdBlocks, ProducerIds
+from barnabas.broker.channels.controller_channel import ControllerUnavailable
+from barnabas.broker.handlers.transactions.init_producer_id import InitProducerIdHandler
+from barnabas.broker.produce.producer_ids import ProducerIdBlocks, ProducerIds
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.allocate_producer_ids import AllocateProducerIdsResponse
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest

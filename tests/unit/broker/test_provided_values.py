@@ -8,20 +8,20 @@ from pathlib import Path
 import pytest
 import structlog
 
-from barnabas.broker.changeable_settings import ChangeableSettings, is_changeable
-from barnabas.broker.config_view import ConfigView
-from barnabas.broker.handlers.describe_configs import DescribeConfigsHandler
-from barnabas.broker.metadata_cache import MetadataCache
-from barnabas.client.jaas import unescaped
+from barnabas.broker.dynamic_config import ConfigView
+from barnabas.broker.handlers.configs.describe_configs import DescribeConfigsHandler
+from barnabas.broker.metadata.cache import MetadataCache
+from barnabas.broker.reconfiguration import ChangeableSettings, is_changeable
+from barnabas.client.authentication.jaas import unescaped
 from barnabas.metadata.configs import ConfigsDelta, ConfigsImage
 from barnabas.metadata.records import ConfigRecord, ResourceType
 from barnabas.protocol import codec
 from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest
-from barnabas.server.definitions import node_definitions
 from barnabas.server.failure import NodeFailure
 from barnabas.server.logging import get_logger
-from barnabas.server.provided_values import forget_provided
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings.definitions import node_definitions
+from barnabas.server.settings.provided_values import forget_provided
+from barnabas.server.settings.settings import Settings, SettingsError
 
 SECRET = "Marker-one,marker-two"
 NAME = "listener.name.client.ssl.keystore.type"

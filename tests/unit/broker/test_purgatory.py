@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from barnabas.broker.purgatory import Purgatory, TimedPurgatory
+from barnabas.broker.partitions.purgatory import Purgatory, TimedPurgatory
 from broker_harness import FakeTimers
 
 

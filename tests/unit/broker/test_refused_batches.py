@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.broker.refused_batches import RefusedBatches
+from barnabas.broker.partitions.refused_batches import RefusedBatches
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.record_batch import RecordBatch
 from broker_harness import BrokerHarness, batch, produced

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.broker.removals import Removals
-from barnabas.storage.deferred import Removal
-from barnabas.storage.disk import StorageError
-from barnabas.storage.real_disk import RealDisk
+from barnabas.broker.logs.deletion import Removals
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.real_disk import RealDisk
+from barnabas.storage.log.deferred import Removal
 
 
 class Background:

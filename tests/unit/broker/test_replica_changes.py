@@ -9,7 +9,7 @@ import pytest
 
 from barnabas.metadata.records import PartitionChangeRecord, PartitionRecord, RemoveTopicRecord, TopicRecord
 from barnabas.protocol.errors import ErrorCode
-from barnabas.storage.disk import StorageError
+from barnabas.storage.disk.disk import StorageError
 from broker_harness import NOW_MS, BrokerHarness, batch, fetched, produced, values
 
 

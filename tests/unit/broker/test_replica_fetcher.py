@@ -6,7 +6,14 @@ from typing import Any
 
 import pytest
 
-from barnabas.broker.fetcher import Diverged, Failed, Fetched, FetchLimits, OutOfRange, ReplicaFetcher
+from barnabas.broker.replication.replica_fetcher import (
+    Diverged,
+    Failed,
+    Fetched,
+    FetchLimits,
+    OutOfRange,
+    ReplicaFetcher,
+)
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 

@@ -13,15 +13,15 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from barnabas.broker.handlers.alter_replica_log_dirs import AlterReplicaLogDirsHandler
-from barnabas.broker.handlers.describe_log_dirs import DescribeLogDirsHandler
-from barnabas.broker.replica_moves import ReplicaMoves
+from barnabas.broker.handlers.cluster.alter_replica_log_dirs import AlterReplicaLogDirsHandler
+from barnabas.broker.handlers.cluster.describe_log_dirs import DescribeLogDirsHandler
+from barnabas.broker.log_dirs.replica_moves import ReplicaMoves
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_replica_log_dirs import AlterReplicaLogDirsRequest
 from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest
-from barnabas.storage import cached_reads
-from barnabas.storage.disk import StorageError
-from barnabas.storage.real_disk import RealDisk, RealFile
+from barnabas.storage.disk import cached_reads
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.real_disk import RealDisk, RealFile
 from broker_harness import BrokerHarness, FakeRequest, batch, fetched, fill, values
 
 

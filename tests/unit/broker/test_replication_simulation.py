@@ -11,10 +11,10 @@ from typing import Any
 
 import pytest
 
-from barnabas.broker.fetcher import FetchedPartition
-from barnabas.broker.isr import Isr
-from barnabas.broker.partition import Partition
-from barnabas.broker.partition_leader import LeaderRole
+from barnabas.broker.partitions.isr import Isr
+from barnabas.broker.partitions.leader import LeaderRole
+from barnabas.broker.partitions.partition import Partition
+from barnabas.broker.replication.replica_fetcher import FetchedPartition
 from replication_simulation import Faults, run_seed
 
 ROUGH = Faults(alter_loss=0.8, cut_every=0.5, move_every=0.5, delay=0.002, metadata_delay=1.0)

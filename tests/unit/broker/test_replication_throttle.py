@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from barnabas.broker.replication_throttle import ReplicationThrottles, Throttle, parse_rate
+from barnabas.broker.fetch.replication_throttle import ReplicationThrottles, Throttle, parse_rate
 
 MB = 1_000_000
 

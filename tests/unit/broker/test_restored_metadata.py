@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from barnabas.broker.restored_metadata import RestoredMetadata
+from barnabas.broker.replicas.restored_metadata import RestoredMetadata
 from barnabas.metadata.log_epochs import LogEpochs
 from barnabas.raft.log_view import EpochOffset
-from barnabas.server.committed_note import CommittedNote
+from barnabas.server.quorum.commit_checkpoint import CommittedNote
 
 TOPIC = bytes(range(16))
 BOTH = frozenset({(TOPIC, 0), (TOPIC, 1)})

@@ -13,13 +13,13 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from barnabas.broker.log_loading import LogLoader
-from barnabas.broker.returned_directories import Pauses, ReturnedDirectories
+from barnabas.broker.log_dirs.recovered_directories import Pauses, ReturnedDirectories
+from barnabas.broker.logs.loading import LogLoader
 from barnabas.metadata.records import DIRECTORY_LOST
 from barnabas.protocol.errors import ErrorCode
 from barnabas.server.environment import WatchedThreads
-from barnabas.storage.disk import StorageError
-from barnabas.storage.log_directory import LogDirectory
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.log_directory import LogDirectory
 from broker_harness import CLUSTER_ID, BrokerHarness, fetched, fill, follow, values
 from logs import capture_logs
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 import trio
 
-from barnabas.broker.schema_ids import record_names
+from barnabas.broker.produce.schema_ids import record_names
 from barnabas.client.errors import NoRegistryAvailable
 from barnabas.client.schemas.schema import Schema
 from barnabas.protocol.errors import ErrorCode

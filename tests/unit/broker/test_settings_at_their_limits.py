@@ -14,12 +14,12 @@ from typing import Any, cast
 
 import pytest
 
-from barnabas.broker.config_view import ConfigView, dynamic_broker_configs, parse_log_config
-from barnabas.broker.handlers.alter_configs import AlterConfigsHandler
+from barnabas.broker.dynamic_config import ConfigView, dynamic_broker_configs, parse_log_config
+from barnabas.broker.handlers.configs.alter_configs import AlterConfigsHandler
 from barnabas.controller.config import ControllerConfig
 from barnabas.controller.configs import handle_incremental_alter_configs
-from barnabas.controller.context import RequestContext
-from barnabas.controller.state import ControllerState
+from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.records import ConfigRecord, ResourceType
@@ -27,11 +27,11 @@ from barnabas.metadata.topic_configs import BrokerConfigs, topic_configs, valida
 from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
-from barnabas.server.definitions import node_definitions, value_text
-from barnabas.server.settings import Given, Settings, SettingsError
+from barnabas.server.settings.definitions import node_definitions, value_text
+from barnabas.server.settings.settings import Given, Settings, SettingsError
 from barnabas.storage.config import LogConfig
-from barnabas.storage.real_disk import RealDisk
-from barnabas.storage.recovery import open_log
+from barnabas.storage.disk.real_disk import RealDisk
+from barnabas.storage.log.recovery import open_log
 from boundaries import boundary_values
 from broker_harness import BrokerHarness, produced
 from compaction import clean, keyed_batch, records_of

@@ -9,13 +9,13 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from barnabas.broker.early_requests import GATHERING_SECONDS
-from barnabas.broker.forwarding import Origin
-from barnabas.broker.handlers.create_topics import CreateTopicsHandler
-from barnabas.broker.handlers.describe_cluster import DescribeClusterHandler
-from barnabas.broker.handlers.describe_topic_partitions import DescribeTopicPartitionsHandler
-from barnabas.broker.handlers.metadata import MetadataHandler
-from barnabas.broker.metadata_loader import MetadataLoader
+from barnabas.broker.channels.forwarding import Origin
+from barnabas.broker.handlers.cluster.create_topics import CreateTopicsHandler
+from barnabas.broker.handlers.cluster.describe_cluster import DescribeClusterHandler
+from barnabas.broker.handlers.cluster.describe_topic_partitions import DescribeTopicPartitionsHandler
+from barnabas.broker.handlers.cluster.metadata import MetadataHandler
+from barnabas.broker.lifecycle.early_requests import GATHERING_SECONDS
+from barnabas.broker.metadata.loader import MetadataLoader
 from barnabas.metadata.records import BrokerRegistrationChangeRecord, FencingChange, MetadataRecord, encode_record
 from barnabas.protocol import codec
 from barnabas.protocol.errors import ErrorCode
@@ -25,9 +25,9 @@ from barnabas.protocol.messages.create_topics import CreateTopicsRequest, Create
 from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest
 from barnabas.protocol.messages.describe_topic_partitions import DescribeTopicPartitionsRequest
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
-from barnabas.server.committed_batch import CommittedBatch
-from barnabas.server.endpoints import ListenerAddress
-from barnabas.server.principal import Principal
+from barnabas.server.authentication.principal import Principal
+from barnabas.server.quorum.committed_batch import CommittedBatch
+from barnabas.server.settings.endpoints import ListenerAddress
 from images import ImageSource, broker, topic
 
 ITSELF = ListenerAddress("PLAINTEXT", "here", 9092)

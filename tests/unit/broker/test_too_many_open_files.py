@@ -15,9 +15,9 @@ from pathlib import Path
 import pytest
 
 from barnabas.protocol.errors import ErrorCode
-from barnabas.storage import real_disk
-from barnabas.storage.disk import StorageError
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.disk import real_disk
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.real_disk import RealDisk
 from broker_harness import BrokerHarness, batch, fetched, produced
 
 
@@ -100,8 +100,8 @@ def test_what_opens_a_file_for_a_moment_has_spares(tmp_path: Path) -> None:
     """In a process of its own, which has really no descriptor left."""
     code = f"""
 import os, resource
-from barnabas.storage.disk import StorageError
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.real_disk import RealDisk
 disk = RealDisk({str(tmp_path)!r})
 disk.write_file("a", b"1")
 resource.setrlimit(resource.RLIMIT_NOFILE, (64, 64))

@@ -9,9 +9,9 @@ import pytest
 import trio
 from prometheus_client.parser import text_string_to_metric_families
 
-from barnabas.broker.replica_statistics import ReplicaStatistics, TopicStatistics
-from barnabas.broker.topic_metrics import Topic, add_topic_metrics, busiest
-from barnabas.server.metrics import Metrics
+from barnabas.broker.metrics.topics import Topic, add_topic_metrics, busiest
+from barnabas.broker.partitions.statistics import ReplicaStatistics, TopicStatistics
+from barnabas.server.monitoring.metrics import Metrics
 from broker_harness import BrokerHarness, batch
 
 PAGE_BYTES = 2_000_000

@@ -9,17 +9,17 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from barnabas.broker.auto_topic_creation import AutoTopicCreation
-from barnabas.broker.controller_channel import ControllerUnavailable
-from barnabas.broker.forwarding import Origin
-from barnabas.broker.handlers.metadata import MetadataHandler
+from barnabas.broker.channels.controller_channel import ControllerUnavailable
+from barnabas.broker.channels.forwarding import Origin
+from barnabas.broker.handlers.cluster.metadata import MetadataHandler
+from barnabas.broker.topics.auto_creation import AutoTopicCreation
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.framing import RequestHeader
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.metadata import MetadataRequest
-from barnabas.server.principal import Principal
-from barnabas.server.settings import Settings
+from barnabas.server.authentication.principal import Principal
+from barnabas.server.settings.settings import Settings
 from images import ImageSource, broker, topic
 
 SETTINGS = Settings.of({"node.id": 1, "num.partitions": 4, "default.replication.factor": 2})

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from barnabas.broker.peer_channels import PeerUnavailable
-from barnabas.broker.transaction_questions import QuestionQueue, TransactionQuestions
-from barnabas.broker.transaction_verification import Question
+from barnabas.broker.channels.peer_channels import PeerUnavailable
+from barnabas.broker.transactions.verification import Question
+from barnabas.broker.transactions.verification_requests import QuestionQueue, TransactionQuestions
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.add_partitions_to_txn import AddPartitionsToTxnRequest, AddPartitionsToTxnResponse
 from broker_harness import FakeBackground

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from barnabas.broker.handlers.describe_producers import DescribeProducersHandler
-from barnabas.broker.handlers.produce import ProduceHandler
-from barnabas.broker.handlers.write_txn_markers import WriteTxnMarkersHandler
-from barnabas.broker.transaction_verification import Question, TransactionVerification, VerificationConfig
+from barnabas.broker.handlers.records.describe_producers import DescribeProducersHandler
+from barnabas.broker.handlers.records.produce import ProduceHandler
+from barnabas.broker.handlers.transactions.write_txn_markers import WriteTxnMarkersHandler
+from barnabas.broker.transactions.verification import Question, TransactionVerification, VerificationConfig
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.describe_producers import DescribeProducersRequest
 from barnabas.protocol.messages.write_txn_markers import WriteTxnMarkersRequest

@@ -23,7 +23,7 @@ def run(capfdbinary: pytest.CaptureFixture[bytes], monkeypatch: pytest.MonkeyPat
 def admin(monkeypatch: pytest.MonkeyPatch) -> FakeAdmin:
     """What the commands find in place of a cluster."""
     fake = FakeAdmin()
-    monkeypatch.setattr("barnabas.cli.session.Admin", fake)
+    monkeypatch.setattr("barnabas.cli.connection.session.Admin", fake)
     return fake
 
 
@@ -31,7 +31,7 @@ def admin(monkeypatch: pytest.MonkeyPatch) -> FakeAdmin:
 def producer(monkeypatch: pytest.MonkeyPatch) -> FakeProducer:
     """What `produce` finds in place of a cluster."""
     fake = FakeProducer()
-    monkeypatch.setattr("barnabas.cli.produce.Producer", fake)
+    monkeypatch.setattr("barnabas.cli.records.produce.Producer", fake)
     return fake
 
 
@@ -39,5 +39,5 @@ def producer(monkeypatch: pytest.MonkeyPatch) -> FakeProducer:
 def consumer(monkeypatch: pytest.MonkeyPatch) -> FakeConsumer:
     """What `consume` finds in place of a cluster."""
     fake = FakeConsumer()
-    monkeypatch.setattr("barnabas.cli.consume.Consumer", fake)
+    monkeypatch.setattr("barnabas.cli.records.consume.Consumer", fake)
     return fake

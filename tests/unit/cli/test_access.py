@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.access import Access, Asked, resolve
+from barnabas.cli.connection.access import Access, Asked, resolve
 from barnabas.cli.failures import UsageError
 from command_harness import FakeAdmin, FakeProducer, Run
 

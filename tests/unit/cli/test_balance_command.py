@@ -94,7 +94,7 @@ class Movable(FakeAdmin):
 @pytest.fixture
 def cluster(monkeypatch: pytest.MonkeyPatch) -> Movable:
     fake = Movable()
-    monkeypatch.setattr("barnabas.cli.session.Admin", fake)
+    monkeypatch.setattr("barnabas.cli.connection.session.Admin", fake)
     monkeypatch.setattr(drain, "_HEARTBEAT_SECONDS", 0.0)
     return fake
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from barnabas.cli.access import read_client_properties
+from barnabas.cli.connection.access import read_client_properties
 from barnabas.cli.failures import UsageError
 
 

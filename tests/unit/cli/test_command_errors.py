@@ -109,7 +109,12 @@ def test_no_command_is_left_out() -> None:
 def test_an_error_is_one_line(
     run: Run, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, line: str, error: tuple[ClientError, str], as_json: bool
 ) -> None:
-    for client in ("session.Admin", "produce.Producer", "consume.Consumer", "perf.command.Cluster"):
+    for client in (
+        "connection.session.Admin",
+        "records.produce.Producer",
+        "records.consume.Consumer",
+        "perf.command.Cluster",
+    ):
         monkeypatch.setattr(f"barnabas.cli.{client}", FakeClient(broken=error[0]))
     MemoryConnections(monkeypatch).broken = error[0]
     plan = tmp_path / "plan"

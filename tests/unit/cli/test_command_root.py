@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.explanation import explain
 from barnabas.cli.main import NOUNS, SECTIONS
-from barnabas.client.connection import CannotConnect
+from barnabas.cli.terminal.error_messages import explain
 from barnabas.client.errors import BrokerError, ClientError, ConfigurationError, NoBrokersAvailable, TimedOut
+from barnabas.client.network.connection import CannotConnect
 from barnabas.protocol.errors import ErrorCode
 from barnabas.server.failure import NodeFailure
-from barnabas.server.settings import SettingsError
+from barnabas.server.settings.settings import SettingsError
 from command_harness import FakeAdmin, Run
 
 
@@ -140,7 +140,8 @@ def test_what_needs_no_cluster_does_without_a_client(line: str) -> None:
         "import sys, barnabas.cli.main as root\n"
         f"try: root.app({line.split()!r})\n"
         "except SystemExit: pass\n"
-        "print([m for m in ('trio', 'rich.table', 'barnabas.client.connection') if m in sys.modules], file=sys.stderr)"
+        "print([m for m in ('trio', 'rich.table', 'barnabas.client.network') if m in sys.modules], "
+        "file=sys.stderr)"
     )
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
     assert done.stderr.strip() == "[]"

@@ -113,7 +113,7 @@ def names(monkeypatch: pytest.MonkeyPatch) -> FakeNames:
     fake = FakeNames()
     for name in ("pets", "payments", "orders"):
         fake.add(name, partition(1))
-    monkeypatch.setattr("barnabas.cli.session.Admin", fake)
+    monkeypatch.setattr("barnabas.cli.connection.session.Admin", fake)
     return fake
 
 

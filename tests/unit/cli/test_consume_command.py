@@ -7,10 +7,10 @@ import json
 import pytest
 import trio.testing
 
-from barnabas.cli.consume import Source, print_records
 from barnabas.cli.failures import CommandError
+from barnabas.cli.records.consume import Source, print_records
+from barnabas.client.consumer.fetcher import ConsumerRecord
 from barnabas.client.errors import BrokerError
-from barnabas.client.fetching import ConsumerRecord
 from barnabas.protocol.errors import ErrorCode
 from command_harness import FakeConsumer, FakeTopics, Run
 

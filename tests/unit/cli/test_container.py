@@ -9,9 +9,9 @@ import yaml
 
 from barnabas.cli.container import defaults, settings_file
 from barnabas.cli.kafka_tools.command import PROGRAMS
-from barnabas.server.node_checks import check_node
-from barnabas.server.role_settings import parts_of
-from barnabas.server.settings import Settings
+from barnabas.server.settings.roles import parts_of
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.node_checks import check_node
 
 CONTAINER = Path(__file__).parents[3] / "deploy" / "container"
 APACHES_ID = "5L6g3nShT-eMCtK--X86sw"

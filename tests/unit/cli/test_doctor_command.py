@@ -83,7 +83,7 @@ def cluster(monkeypatch: pytest.MonkeyPatch) -> FakeCluster:
     monkeypatch.setattr("barnabas.cli.doctor.examine.connect", connect)
     monkeypatch.setattr("barnabas.cli.doctor.examine.is_another_node", is_another_node)
     monkeypatch.setattr("barnabas.cli.doctor.examine._SETTLE_SECONDS", 0.0)
-    monkeypatch.setattr("barnabas.cli.session.Admin", fake)
+    monkeypatch.setattr("barnabas.cli.connection.session.Admin", fake)
     return fake
 
 

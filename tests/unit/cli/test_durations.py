@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.cli.durations import duration_text, parse_duration
+from barnabas.cli.arguments.durations import duration_text, parse_duration
 from barnabas.cli.failures import UsageError
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from typer.main import get_command
 
-from barnabas.cli.habits import SPELLINGS, Verb, in_our_words, kind_of
+from barnabas.cli.arguments.aliases import SPELLINGS, Verb, in_our_words, kind_of
 from barnabas.cli.main import app
 from barnabas.client.errors import ClientError
 from command_harness import FakeAdmin, Run

@@ -11,9 +11,9 @@ import pytest
 from rich.console import Console
 from rich.table import Table
 
-from barnabas.cli.fitting import column_widths, fold, say
-from barnabas.cli.narrowing import Narrowing
-from barnabas.cli.output import show_table
+from barnabas.cli.terminal.narrow_tables import Narrowing
+from barnabas.cli.terminal.output import show_table
+from barnabas.cli.terminal.wrapping import column_widths, fold, say
 
 ADDRESSES = ["broker-1.kafka.example.com:9092", "broker-2.kafka.example.com:9092", "broker-3.kafka.example.com:9092"]
 COLUMNS = ("broker", "listener", "state", "what it says of itself")

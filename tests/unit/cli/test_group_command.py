@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.group_reset import parse_datetime
+from barnabas.cli.group.reset_offsets import parse_datetime
 from barnabas.client.admin import GroupDescription
 from barnabas.client.admin_types import GroupMember
 from barnabas.client.errors import BrokerError
@@ -20,7 +20,7 @@ from command_harness import Run, partition
 def groups(monkeypatch: pytest.MonkeyPatch) -> FakeGroups:
     fake = FakeGroups(committed={("t", 0): 40, ("t", 1): 100})
     fake.add("t", partition(1), partition(2))
-    monkeypatch.setattr("barnabas.cli.session.Admin", fake)
+    monkeypatch.setattr("barnabas.cli.connection.session.Admin", fake)
     return fake
 
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from typer.main import get_command
 
-from barnabas.cli import habits
+from barnabas.cli.arguments import aliases
 from barnabas.cli.main import app
+from barnabas.client.consumer.fetcher import ConsumerRecord
 from barnabas.client.errors import ClientError
-from barnabas.client.fetching import ConsumerRecord
 from command_harness import FakeAdmin, FakeConsumer, FakeProducer, Run, options_of, partition
 
 
@@ -114,6 +114,6 @@ def test_what_lacks_something_is_still_wrong(run: Run, admin: FakeAdmin, line: s
 
 def test_every_habit_has_a_command_and_hides_none_of_its_options() -> None:
     own = {" ".join(names): options for names, options in options_of(get_command(app)).items()}
-    for path, table in habits._OPTIONS.items():
+    for path, table in aliases._OPTIONS.items():
         assert not table.keys() & own[path]
         assert {words[0] for words in table.values() if words} <= own[path]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from barnabas.cli.line_cutter import LineCutter
+from barnabas.cli.terminal.line_cutter import LineCutter
 
 BYTES = st.lists(st.sampled_from([b"a", b"\r", b"\n", b"\xef\xbb\xbf", b"\xff\xfe", b"\0", b"\xff"]), max_size=12)
 

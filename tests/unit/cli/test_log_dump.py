@@ -23,11 +23,16 @@ from barnabas.protocol.record_builder import build_batch, build_end_txn_marker
 from barnabas.protocol.types import uuid_text
 from barnabas.replicated.records import OFFSETS, TRANSACTIONS
 from barnabas.replicated.records import Record as CoordinatorRecord
-from barnabas.storage.checkpoint import MetaProperties, format_clean_shutdown, format_offsets, format_partition_metadata
-from barnabas.storage.index import OffsetIndex, TimeIndex
-from barnabas.storage.leader_epoch import LeaderEpochs
-from barnabas.storage.producer_state import ProducerStates
-from barnabas.storage.transaction_index import TransactionIndex
+from barnabas.storage.disk.checkpoint import (
+    MetaProperties,
+    format_clean_shutdown,
+    format_offsets,
+    format_partition_metadata,
+)
+from barnabas.storage.log.leader_epochs import LeaderEpochs
+from barnabas.storage.producers.state import ProducerStates
+from barnabas.storage.segments.index import OffsetIndex, TimeIndex
+from barnabas.storage.segments.transaction_index import TransactionIndex
 from command_harness import Result, Run
 
 BASE = "00000000000000000005"

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from barnabas.cli.failures import CommandError
-from barnabas.cli.metadata_backup import Backup, losses
-from barnabas.cli.metadata_files import MetadataFiles
+from barnabas.cli.metadata.backup import Backup, losses
+from barnabas.cli.metadata.files import MetadataFiles
 from barnabas.metadata.log_epochs import LogEpochs
 from barnabas.metadata.records import ConfigRecord, MetadataRecord, encode_record
 from barnabas.protocol.record_builder import build_batch
@@ -18,10 +18,10 @@ from barnabas.raft.checkpoint import FIRST, checkpoint_name, encode_checkpoint
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
 from barnabas.server.failure import NodeFailure
-from barnabas.server.metadata_log import MetadataLog
-from barnabas.storage.checkpoint import MetaProperties
+from barnabas.server.quorum.metadata_log import MetadataLog
 from barnabas.storage.config import LogConfig
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.disk.checkpoint import MetaProperties
+from barnabas.storage.disk.real_disk import RealDisk
 from command_harness import Run
 from images import broker, topic
 

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from barnabas.cli.failures import UsageError
-from barnabas.cli.record_lines import BadLine, LineRecord, TextForm, json_line, parse_json, parse_separator
+from barnabas.cli.records.record_lines import BadLine, LineRecord, TextForm, json_line, parse_json, parse_separator
 
 contents = st.none() | st.binary(max_size=20) | st.text(max_size=20).map(str.encode)
 headers = st.lists(st.tuples(st.text(max_size=8), contents), max_size=3)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from barnabas.cli.failures import UsageError
-from barnabas.cli.group_reset import read_file
+from barnabas.cli.group.reset_offsets import read_file
 
 PLAIN = "orders,0,20\npay-ments,1,5\n"
 PLACES = {("orders", 0): 20, ("pay-ments", 1): 5}

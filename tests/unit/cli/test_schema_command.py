@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.access import Access, read_client_properties
+from barnabas.cli.connection.access import Access, read_client_properties
 from barnabas.cli.schema.files import read_schema
 from barnabas.cli.schema.reasons import Reason, read_reasons
 from barnabas.cli.schema.session import registry_settings

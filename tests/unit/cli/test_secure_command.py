@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.access import Asked, resolve
-from barnabas.server.node_checks import check_node
-from barnabas.server.role_settings import parts_of
-from barnabas.server.settings import Settings
+from barnabas.cli.connection.access import Asked, resolve
+from barnabas.server.settings.roles import parts_of
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.node_checks import check_node
 from barnabas.server.tls import TlsListener
 from command_harness import Run
 

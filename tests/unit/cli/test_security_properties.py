@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.access import Asked, resolve
+from barnabas.cli.connection.access import Asked, resolve
+from barnabas.cli.connection.security_properties import security_settings
 from barnabas.cli.failures import UsageError
-from barnabas.cli.security_properties import security_settings
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.security import security_of
 from command_harness import FakeAdmin, Run

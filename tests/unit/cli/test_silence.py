@@ -9,9 +9,9 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from barnabas.cli.access import Access
-from barnabas.cli.explanation import explain
-from barnabas.cli.session import telling
+from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.session import telling
+from barnabas.cli.terminal.error_messages import explain
 from barnabas.client.admin import Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import TimedOut

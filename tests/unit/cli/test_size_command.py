@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from barnabas.cli.arguments.quantities import bytes_text, parse_bytes
 from barnabas.cli.failures import UsageError
-from barnabas.cli.quantities import bytes_text, parse_bytes
-from barnabas.cli.sizing import Capacity, Load, calculate
+from barnabas.cli.size.sizing import Capacity, Load, calculate
 from command_harness import Run
 
 DAY_MS = 86_400_000

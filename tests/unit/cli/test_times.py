@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import pytest
 
+from barnabas.cli.arguments.times import parse_datetime
 from barnabas.cli.failures import UsageError
-from barnabas.cli.times import parse_datetime
 
 
 @pytest.fixture(params=["UTC", "America/New_York", "Asia/Kolkata"], autouse=True)

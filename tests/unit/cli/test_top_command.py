@@ -131,7 +131,7 @@ class FakeTop(FakeAdmin):
 def cluster(monkeypatch: pytest.MonkeyPatch) -> FakeTop:
     fake = FakeTop()
     fake.add("t", partition(1))
-    monkeypatch.setattr("barnabas.cli.session.Admin", fake)
+    monkeypatch.setattr("barnabas.cli.connection.session.Admin", fake)
     return fake
 
 

@@ -177,7 +177,7 @@ def test_alter_refuses_what_does_not_fit(run: Run, admin: FakeAdmin, options: li
 def test_trim_asks_at_a_terminal(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     admin = FakeGroups()
     admin.add("t", partition(1), partition(1))
-    monkeypatch.setattr("barnabas.cli.session.Admin", admin)
+    monkeypatch.setattr("barnabas.cli.connection.session.Admin", admin)
     monkeypatch.setattr("barnabas.cli.confirmation.at_terminal", lambda: True)
     refused = run("topic", "trim", "t:1", "--to-offset", "40", stdin=b"n\n")
     assert (refused.code, admin.calls) == (1, [])

@@ -16,8 +16,8 @@ def transactions(monkeypatch: pytest.MonkeyPatch) -> FakeTransactions:
     fake = FakeTransactions(hanging=[HangingTransaction(("t", 1), PRODUCER, None)])
     fake.add("t", partition(1), partition(2))
     fake.add("u", partition(1))
-    monkeypatch.setattr("barnabas.cli.session.Admin", fake)
-    monkeypatch.setattr("barnabas.cli.transaction._now_ms", lambda: NOW_MS)
+    monkeypatch.setattr("barnabas.cli.connection.session.Admin", fake)
+    monkeypatch.setattr("barnabas.cli.transaction.command._now_ms", lambda: NOW_MS)
     return fake
 
 

@@ -10,10 +10,10 @@ from trio.testing import MockClock
 
 from barnabas.client import Admin
 from barnabas.client.admin import BROKER, TOPIC, ConfigValue, CreatedTopic, NewTopic, QuorumReplica
+from barnabas.client.admin.log_dirs import describe_log_dirs
 from barnabas.client.admin_types import BrokerDisks, ClockReading, LogDirectoryDescription, SetAsideLog
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.log_dirs_admin import describe_log_dirs
 from barnabas.client.metadata import Node
 from barnabas.client.offsets import ListedOffset
 from barnabas.protocol.api_keys import ApiKey

@@ -2,8 +2,8 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.client.batcher import Answer, Batch, Batcher, BatcherConfig, Verdict, Written, record_size
 from barnabas.client.errors import BrokerError, ClientClosed, TimedOut
+from barnabas.client.producer.accumulator import Answer, Batch, Batcher, BatcherConfig, Verdict, Written, record_size
 from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.record_batch import BATCH_OVERHEAD, RecordBatch, parse_batch

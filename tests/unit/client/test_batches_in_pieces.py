@@ -13,11 +13,11 @@ from hypothesis import strategies as st
 from trio.testing import MockClock
 
 from barnabas.client import Producer
-from barnabas.client.batch import Batch, InPieces, Written, record_size
-from barnabas.client.batcher import Answer, Batcher, BatcherConfig, Verdict
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientClosed, TimedOut
 from barnabas.client.producer import CompressionName, Receipt
+from barnabas.client.producer.accumulator import Answer, Batcher, BatcherConfig, Verdict
+from barnabas.client.producer.producer_batch import Batch, InPieces, Written, record_size
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode

@@ -15,8 +15,8 @@ from trio.testing import MockClock, wait_all_tasks_blocked
 
 from barnabas.client import Consumer, Producer
 from barnabas.client.cluster import Cluster
+from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.client.errors import ClientError
-from barnabas.client.groups.membership import GroupProtocol
 from barnabas.client.producer import Receipt
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode

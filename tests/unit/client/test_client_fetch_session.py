@@ -8,7 +8,7 @@ from trio.testing import MockClock
 
 from barnabas.client import Consumer
 from barnabas.client.cluster import Cluster
-from barnabas.client.fetch_session import FetchPlan, FetchSession, PartitionKey, Wanted
+from barnabas.client.consumer.fetch_session import FetchPlan, FetchSession, PartitionKey, Wanted
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest

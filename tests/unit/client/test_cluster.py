@@ -12,8 +12,8 @@ from trio.testing import MockClock
 
 from barnabas.client.background import Background
 from barnabas.client.cluster import Cluster, parse_bootstrap
-from barnabas.client.connection import WrongNode
 from barnabas.client.errors import BrokerError, ClientClosed, NoBrokersAvailable, TimedOut
+from barnabas.client.network.connection import WrongNode
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
@@ -216,7 +216,7 @@ def test_importing_the_client_is_cheap_and_names_come_when_asked_for() -> None:
         import sys
         import barnabas.client
         assert "trio" not in sys.modules
-        import barnabas.client.connection
+        import barnabas.client.network.connection
         for heavy in ("producer", "consumer", "admin", "cluster"):
             assert "barnabas.client." + heavy not in sys.modules, heavy
         from barnabas.client import Admin, BrokerError, ClientError, Cluster, Consumer, ConsumerRecord

@@ -11,8 +11,8 @@ from trio.testing import MockClock
 
 from barnabas.client import Consumer
 from barnabas.client.cluster import Cluster
+from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.client.groups.committed import OffsetAndMetadata
-from barnabas.client.groups.membership import GroupProtocol
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse

@@ -7,13 +7,7 @@ import trio
 import trio.testing
 from trio.testing import MockClock, wait_all_tasks_blocked
 
-from barnabas.client.connection import (
-    CannotConnect,
-    ClientConnection,
-    ConnectionLost,
-    RequestTimedOut,
-    connect,
-)
+from barnabas.client.network.connection import CannotConnect, ClientConnection, ConnectionLost, RequestTimedOut, connect
 from barnabas.net.memory import MemoryNetwork, MemoryTransport, memory_pair
 from barnabas.net.transport import TcpNetwork, Transport
 from barnabas.protocol.api_keys import ApiKey
@@ -21,7 +15,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
 from barnabas.protocol.messages.metadata import MetadataRequest
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
-from barnabas.server.dispatch import Request
+from barnabas.server.requests.dispatch import Request
 from server_harness import ServerHarness
 
 

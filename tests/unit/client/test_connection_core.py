@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from barnabas.client.connection_core import ConnectionCore, OpenRequest
+from barnabas.client.network.connection_core import ConnectionCore, OpenRequest
 from barnabas.net.frames import FrameReader
 from barnabas.protocol import codec, framing
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
@@ -19,7 +19,7 @@ from barnabas.protocol.messages.api_versions import ApiVersionsRequest, ApiVersi
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
 from barnabas.protocol.messages.produce import ProduceRequest
 from barnabas.protocol.types import Part
-from barnabas.server.pipeline import Pipeline, Slot
+from barnabas.server.requests.response_order import Pipeline, Slot
 
 
 def joined(parts: list[Part]) -> bytes:

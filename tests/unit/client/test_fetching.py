@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
+from barnabas.client.consumer.fetcher import ConsumerRecord, Fetching, FetchingConfig, Position
 from barnabas.client.errors import BrokerError, ClientError, LogTruncated, UnreadableRecords
-from barnabas.client.fetching import ConsumerRecord, Fetching, FetchingConfig, Position
 from barnabas.client.metadata import ClusterView, Node, PartitionView, TopicView
 from barnabas.client.positions import EpochEnd
 from barnabas.protocol.errors import ErrorCode

@@ -10,10 +10,10 @@ from trio.testing import MockClock
 
 from barnabas.client import Admin
 from barnabas.client.admin import GroupDescription
+from barnabas.client.admin.one_by_one import for_each, only
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, TimedOut
 from barnabas.client.groups.committed import OffsetAndMetadata
-from barnabas.client.one_by_one import for_each, only
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.consumer_group_describe import (

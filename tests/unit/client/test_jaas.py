@@ -4,14 +4,14 @@ from pathlib import Path
 
 import pytest
 
+from barnabas.cli.connection.security_properties import security_settings
 from barnabas.cli.failures import UsageError
-from barnabas.cli.security_properties import security_settings
-from barnabas.client.jaas import parse_jaas
-from barnabas.client.jaas_file import JAAS_FILE
-from barnabas.client.kafka_opts import system_property
-from barnabas.server.jaas_settings import find_jaas
-from barnabas.server.links import network_to
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.client.authentication.jaas import parse_jaas
+from barnabas.client.authentication.jaas_file import JAAS_FILE
+from barnabas.client.authentication.kafka_opts import system_property
+from barnabas.server.authentication.jaas_settings import find_jaas
+from barnabas.server.listeners.node_connections import network_to
+from barnabas.server.settings.settings import Settings, SettingsError
 
 FILE = """
 // from Kafka's guide

@@ -8,7 +8,7 @@ from trio.testing import MockClock
 
 from barnabas.client import Consumer
 from barnabas.client.cluster import Cluster
-from barnabas.client.groups.membership import GroupProtocol
+from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.protocol.record_builder import build_batch
 from fake_brokers import FakeCluster
 from fake_group import FakeGroup

@@ -8,8 +8,8 @@ from trio.testing import MockClock
 
 from barnabas.client import Consumer
 from barnabas.client.cluster import Cluster
+from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.client.groups.assignors import Place
-from barnabas.client.groups.membership import GroupProtocol
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
 from barnabas.protocol.record_builder import build_batch

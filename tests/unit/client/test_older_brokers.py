@@ -8,8 +8,8 @@ from trio.testing import MockClock
 
 from barnabas.client import Consumer, Producer
 from barnabas.client.cluster import Cluster
-from barnabas.client.connection_core import ConnectionCore
 from barnabas.client.errors import BrokerError
+from barnabas.client.network.connection_core import ConnectionCore
 from barnabas.protocol import codec
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import WireError

@@ -10,9 +10,9 @@ from trio.testing import MockClock
 
 from barnabas.client import Consumer
 from barnabas.client.cluster import Cluster
+from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.groups.committed import CommitFailed
-from barnabas.client.groups.membership import GroupProtocol
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.record_builder import build_batch

@@ -5,9 +5,9 @@ from __future__ import annotations
 import hypothesis.strategies as st
 from hypothesis import example, given
 
+from barnabas.client.consumer.record_reader import read_records
 from barnabas.client.positions import ConsumerRecord, Cursor
-from barnabas.client.record_reader import read_records
-from barnabas.client.record_writer import Fields, write_batch
+from barnabas.client.producer.record_writer import Fields, write_batch
 from barnabas.protocol.compression import Compression
 from barnabas.protocol.record_batch import BATCH_OVERHEAD, CorruptRecords, RecordBatch, parse_batch
 from barnabas.protocol.record_builder import BatchBuilder, build_batch

@@ -5,10 +5,11 @@ from inspect import Parameter, get_annotations, signature
 import pytest
 
 from barnabas import client
-from barnabas.client import blocking, receipts
 from barnabas.client.arguments.checked import methods_to_check
 from barnabas.client.arguments.table import SECURITY, rule_for
-from barnabas.client.blocking_settings import ConsumerSettings, ProducerSettings
+from barnabas.client.blocking import clients
+from barnabas.client.blocking.settings import ConsumerSettings, ProducerSettings
+from barnabas.client.producer import receipts
 from barnabas.client.schemas.arguments import RULES
 from barnabas.client.schemas.deserializer import SchemaDeserializer
 from barnabas.client.schemas.rest import BlockingRegistry, SchemaRegistry
@@ -16,10 +17,10 @@ from barnabas.client.schemas.serializers import SchemaSerializer
 from barnabas.client.security import SecuritySettings
 
 PAIRS = [
-    (blocking.Producer, client.Producer, {"open", "close"}),
-    (blocking.Consumer, client.Consumer, {"open", "close"}),
-    (blocking.Admin, client.Admin, {"open", "close", "call"}),
-    (blocking.Receipt, receipts.Receipt, set()),
+    (clients.Producer, client.Producer, {"open", "close"}),
+    (clients.Consumer, client.Consumer, {"open", "close"}),
+    (clients.Admin, client.Admin, {"open", "close", "call"}),
+    (clients.Receipt, receipts.Receipt, set()),
     (BlockingRegistry, SchemaRegistry, set()),
 ]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.client.sasl import Credentials, SaslError, Scram
+from barnabas.client.authentication.sasl import Credentials, SaslError, Scram
 
 SHA1 = Scram("sha1", "user", "pencil", "fyko+d2lbbFgONRv9qkxdawL")
 SHA256 = Scram("sha256", "user", "pencil", "rOprNGfwEbeRWgbNEkqO")

@@ -14,8 +14,8 @@ from barnabas.client.errors import AuthenticationFailed, ConfigurationError, NoR
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import Compatibility, Reference, Schema, SchemaVersion
 from barnabas.net.memory import MemoryNetwork
-from barnabas.registry.login import read_users, with_login
-from barnabas.server.http import Answer, HttpRequest, json_answer, text_answer
+from barnabas.registry.rest.login import read_users, with_login
+from barnabas.server.http.server import Answer, HttpRequest, json_answer, text_answer
 from registry_server import REGISTRY, registry_handler, serving
 
 ITEM = Schema('{"type":"record","name":"Item","fields":[]}')

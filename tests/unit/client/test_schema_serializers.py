@@ -16,7 +16,7 @@ from barnabas.client.errors import NoRegistryAvailable
 from barnabas.client.schemas import AvroSerializer, Schema, SchemaDeserializer, SchemaRegistry
 from barnabas.client.schemas.framing import prefix
 from barnabas.protocol.record_builder import build_batch
-from barnabas.server.http import Answer, HttpRequest
+from barnabas.server.http.server import Answer, HttpRequest
 from fake_brokers import FakeCluster
 from fake_group import FakeGroup
 from registry_server import REGISTRY, registry_handler, serving

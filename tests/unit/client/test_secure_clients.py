@@ -11,8 +11,8 @@ from trio.testing import MockClock
 
 from barnabas.client import Admin, Consumer, Producer
 from barnabas.client.cluster import Cluster
+from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.client.errors import AuthenticationFailed, ClientError, ConfigurationError, TimedOut
-from barnabas.client.groups.membership import GroupProtocol
 from barnabas.net.memory import MemoryNetwork
 from barnabas.protocol.api_keys import ApiKey
 from fake_brokers import FakeCluster

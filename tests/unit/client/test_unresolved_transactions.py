@@ -11,7 +11,7 @@ from trio.testing import MockClock
 from barnabas.client import Producer
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ConfigurationError, TimedOut
-from barnabas.client.transactions import TransactionAborted, Transactions
+from barnabas.client.producer.transactions import TransactionAborted, Transactions
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.add_partitions_to_txn import AddPartitionsToTxnRequest, AddPartitionsToTxnResponse

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 
 import pytest
 
-from barnabas.controller.balancer import BALANCED, BalancerDecision
 from barnabas.controller.config import BalancerConfig
+from barnabas.controller.partitions.balancer import BALANCED, BalancerDecision
 from barnabas.metadata.records import ResourceType
 from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
 from barnabas.protocol.errors import ErrorCode

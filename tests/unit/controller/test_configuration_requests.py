@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from barnabas.controller.config import ControllerConfig
-from barnabas.controller.context import RequestContext
 from barnabas.controller.controller import Controller
 from barnabas.controller.features import handle_update_features
 from barnabas.controller.producer_ids import handle_allocate_producer_ids
+from barnabas.controller.state.context import RequestContext
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import ProducerIdsImage
 from barnabas.metadata.records import (

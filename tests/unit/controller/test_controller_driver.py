@@ -30,13 +30,13 @@ from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest, 
 from barnabas.protocol.messages.describe_quorum import DescribeQuorumRequest, DescribeQuorumResponse
 from barnabas.protocol.messages.envelope import EnvelopeRequest, EnvelopeResponse
 from barnabas.protocol.messages.update_features import UpdateFeaturesRequest, UpdateFeaturesResponse
-from barnabas.server.committed_batch import CommittedBatch
-from barnabas.server.dispatch import Request, register_handlers
-from barnabas.server.image_snapshots import ImageSnapshots, read_image
-from barnabas.server.metadata_log import MAX_BATCH_BYTES, PREFERRED_BATCH_BYTES, split_records
-from barnabas.server.principal import Principal
-from barnabas.server.quorum import LeaderInfo, NotLeader
-from barnabas.server.quorum_handlers import QuorumHandlers
+from barnabas.server.authentication.principal import Principal
+from barnabas.server.quorum.committed_batch import CommittedBatch
+from barnabas.server.quorum.driver import LeaderInfo, NotLeader
+from barnabas.server.quorum.handlers import QuorumHandlers
+from barnabas.server.quorum.image_snapshots import ImageSnapshots, read_image
+from barnabas.server.quorum.metadata_log import MAX_BATCH_BYTES, PREFERRED_BATCH_BYTES, split_records
+from barnabas.server.requests.dispatch import Request, register_handlers
 from barnabas.server.timers import Timers
 from controller_harness import CLUSTER_ID, directory
 from logs import capture_logs

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import trio
 
-from barnabas.client.connection import ClientConnection, connect
+from barnabas.client.network.connection import ClientConnection, connect
 from barnabas.controller.process import ControllerHandle, run_controller
 from barnabas.metadata.features import NEW_CLUSTER_LEVELS
 from barnabas.net.memory import MemoryNetwork
@@ -23,9 +23,9 @@ from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest, 
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
 from barnabas.server.environment import Environment
 from barnabas.server.failure import NodeFailure
-from barnabas.server.format import format_directory
 from barnabas.server.process import StopRequest
-from barnabas.server.settings import Settings
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.format import format_directory
 from controller_harness import directory
 from dev_harness import SECONDS
 

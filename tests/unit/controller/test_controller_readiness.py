@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 from barnabas.controller.metrics import ControllerStatus
-from barnabas.server.quorum import LeaderInfo
+from barnabas.server.quorum.driver import LeaderInfo
 
 
 @dataclass

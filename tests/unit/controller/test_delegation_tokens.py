@@ -8,14 +8,14 @@ from typing import Any
 
 import pytest
 
-from barnabas.broker.handlers.describe_delegation_token import DescribeDelegationTokenHandler
-from barnabas.cli.log_values import readable
-from barnabas.cli.metadata import described
-from barnabas.cli.metadata_secrets import without_secrets
-from barnabas.client.sasl import Credentials
+from barnabas.broker.handlers.security.describe_delegation_token import DescribeDelegationTokenHandler
+from barnabas.cli.log.secrets import without_secrets
+from barnabas.cli.log.values import readable
+from barnabas.cli.metadata.command import described
+from barnabas.client.authentication.sasl import Credentials
 from barnabas.controller.config import TokenConfig
-from barnabas.controller.context import RequestContext
 from barnabas.controller.forwarded import handle_once
+from barnabas.controller.state.context import RequestContext
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.metadata.records import ConfigRecord, NoOpRecord, encode_record
@@ -28,11 +28,11 @@ from barnabas.protocol.messages.create_delegation_token import CreateDelegationT
 from barnabas.protocol.messages.describe_delegation_token import DescribeDelegationTokenRequest as Describe
 from barnabas.protocol.messages.expire_delegation_token import ExpireDelegationTokenRequest as Expire
 from barnabas.protocol.messages.renew_delegation_token import RenewDelegationTokenRequest as Renew
-from barnabas.server.dispatch import API_NAMES
-from barnabas.server.login import Logins
-from barnabas.server.principal import ANONYMOUS, Principal
-from barnabas.server.sasl import LoginRefused
-from barnabas.server.settings import Settings
+from barnabas.server.authentication.login import Logins
+from barnabas.server.authentication.principal import ANONYMOUS, Principal
+from barnabas.server.authentication.sasl import LoginRefused
+from barnabas.server.requests.dispatch import API_NAMES
+from barnabas.server.settings.settings import Settings
 from controller_harness import ControllerHarness
 
 ALICE, BOB, CAROL = map(Principal, ("alice", "bob", "carol"))

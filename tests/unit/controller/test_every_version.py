@@ -7,7 +7,7 @@ import pytest
 from barnabas.protocol import codec
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.errors import WireError
-from barnabas.server.apis import APIS, served_request_class
+from barnabas.server.requests.apis import APIS, served_request_class
 from controller_harness import ControllerHarness
 from permissions import sample
 

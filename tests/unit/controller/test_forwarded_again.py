@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from barnabas.controller.context import RequestContext
 from barnabas.controller.forwarded import handle_once
+from barnabas.controller.state.context import RequestContext
 from barnabas.metadata import answered
 from barnabas.metadata.answered import AnsweredImage
 from barnabas.metadata.delta import MetadataDelta

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from barnabas.controller.controller import REBALANCE_DELAY
-from barnabas.controller.election import MAX_ELECTIONS
+from barnabas.controller.partitions.election import MAX_ELECTIONS
 from barnabas.metadata.records import NO_LEADER, LeaderRecoveryState, ResourceType
 from barnabas.protocol.error_replies import error_reply
 from barnabas.protocol.errors import ErrorCode, WireError

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from barnabas.controller.partition_change import Election, Rules, change_partition
+from barnabas.controller.partitions.partition_change import Election, Rules, change_partition
 from barnabas.metadata.records import NO_LEADER, LeaderRecoveryState, PartitionChangeRecord
 from barnabas.metadata.topics import PartitionImage
 

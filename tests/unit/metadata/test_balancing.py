@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from barnabas.metadata.balancing import BrokerLoad, Move, PartitionLoad, Tolerance, balance, stranded
+from barnabas.metadata.placement.balancing import BrokerLoad, Move, PartitionLoad, Tolerance, balance, stranded
 
 GB = 10**9
 Key = tuple[str, int]

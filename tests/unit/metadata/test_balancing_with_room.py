@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-from barnabas.metadata.balancing import BrokerLoad, PartitionLoad, balance, stranded
-from barnabas.metadata.placement import UsableBroker, place_replicas
+from barnabas.metadata.placement.balancing import BrokerLoad, PartitionLoad, balance, stranded
+from barnabas.metadata.placement.new_partitions import UsableBroker, place_replicas
 
 GB = 10**9
 

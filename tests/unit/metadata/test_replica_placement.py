@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from barnabas.metadata.placement import UsableBroker, place_replicas
+from barnabas.metadata.placement.new_partitions import UsableBroker, place_replicas
 from barnabas.protocol.errors import ErrorCode, WireError
 
 RACKS = st.sampled_from([None, "a", "b", "c"])

@@ -12,7 +12,7 @@ import pytest
 
 from barnabas.protocol.errors import ErrorCode
 from barnabas.raft import own_place
-from barnabas.raft.leader import Leader
+from barnabas.raft.roles.leader import Leader
 from raft_membership import refused
 from raft_simulation import Faults, Simulation, Violation
 

@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError
-from barnabas.raft.candidate import Candidate
 from barnabas.raft.config import Identity, RaftConfig
 from barnabas.raft.election_state import ElectionState
 from barnabas.raft.events import (
@@ -21,14 +20,15 @@ from barnabas.raft.events import (
     Synced,
     TimePassed,
 )
-from barnabas.raft.leader import Leader
 from barnabas.raft.log_view import Batch, EpochOffset, LogView
 from barnabas.raft.messages import FetchResponse
 from barnabas.raft.node import RaftNode
-from barnabas.raft.prospective import Prospective
 from barnabas.raft.quorum_state import TRANSITIONS
 from barnabas.raft.ready import Leadership, Payload, Ready
-from barnabas.raft.role import Role
+from barnabas.raft.roles.candidate import Candidate
+from barnabas.raft.roles.leader import Leader
+from barnabas.raft.roles.prospective import Prospective
+from barnabas.raft.roles.role import Role
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterHistory, VoterSet
 
 HERE = VoterEndpoint("CONTROLLER", "here", 9093)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.raft.follower import Follower
-from barnabas.raft.leader import Leader
 from barnabas.raft.node import RaftNode
-from barnabas.raft.resigned import Resigned
+from barnabas.raft.roles.follower import Follower
+from barnabas.raft.roles.leader import Leader
+from barnabas.raft.roles.resigned import Resigned
 from raft_scenario import RaftScenario
 
 

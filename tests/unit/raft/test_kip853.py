@@ -6,12 +6,12 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.raft.config import Identity, RaftConfig
 from barnabas.raft.election_state import ElectionState
 from barnabas.raft.events import Event, RequestReceived, ResponseReceived, Started, Synced, TimePassed
-from barnabas.raft.follower import Follower
 from barnabas.raft.log_view import Batch, EpochOffset, LogView
 from barnabas.raft.messages import BeginQuorumEpochRequest, FetchResponse, VoteRequest, VoteResponse
 from barnabas.raft.node import RaftNode
-from barnabas.raft.observer import Observer
 from barnabas.raft.ready import Ready
+from barnabas.raft.roles.follower import Follower
+from barnabas.raft.roles.observer import Observer
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterHistory, VoterSet
 
 

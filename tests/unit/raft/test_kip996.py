@@ -6,9 +6,9 @@ from itertools import pairwise
 
 import pytest
 
-from barnabas.raft.follower import Follower
-from barnabas.raft.prospective import Prospective
-from barnabas.raft.unattached import Unattached
+from barnabas.raft.roles.follower import Follower
+from barnabas.raft.roles.prospective import Prospective
+from barnabas.raft.roles.unattached import Unattached
 from raft_scenario import RaftScenario
 
 

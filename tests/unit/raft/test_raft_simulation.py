@@ -7,12 +7,12 @@ from dataclasses import replace
 
 import pytest
 
-from barnabas.raft.leader import Leader
 from barnabas.raft.log_view import EpochOffset, LogView
 from barnabas.raft.messages import VoteRequest
 from barnabas.raft.progress import majority_offset
-from barnabas.raft.role import Role
-from barnabas.raft.unattached import Unattached
+from barnabas.raft.roles.leader import Leader
+from barnabas.raft.roles.role import Role
+from barnabas.raft.roles.unattached import Unattached
 from raft_simulation import Faults, Simulation, Violation
 
 STORM = Faults(
@@ -84,7 +84,7 @@ def test_slow_disks_are_no_reason_for_an_election() -> None:
 
 
 def test_a_follower_that_falls_silent_while_it_syncs_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("barnabas.raft.fetching.maybe_show_life", lambda *_: None)
+    monkeypatch.setattr("barnabas.raft.roles.fetching.maybe_show_life", lambda *_: None)
     assert any(len(only_slow_disks(seed).leaders) > 1 for seed in range(5000, 5005))
 
 

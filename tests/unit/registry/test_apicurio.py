@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from barnabas.registry.permissions import Rights, read_rule
-from barnabas.registry.rest import handler
-from barnabas.server.http import Answer
+from barnabas.registry.rest.http import handler
+from barnabas.server.http.server import Answer
 from memory_registry import MemoryRegistry, ask
 
 ITEM = '{"type":"record","name":"Item","fields":[]}'

@@ -12,11 +12,11 @@ import h11
 import pytest
 
 import memory_registry
-from barnabas.registry.api import Api
 from barnabas.registry.formats.library import Library
-from barnabas.registry.login import read_users, with_login
-from barnabas.registry.rest import handler
-from barnabas.server.http import Handler, HttpError, HttpRequest
+from barnabas.registry.rest.api import Api
+from barnabas.registry.rest.http import handler
+from barnabas.registry.rest.login import read_users, with_login
+from barnabas.server.http.server import Handler, HttpError, HttpRequest
 from memory_registry import MemoryLog
 
 

@@ -8,12 +8,12 @@ from collections.abc import Callable
 import h11
 import pytest
 
-from barnabas.registry.api import Api
 from barnabas.registry.formats.library import Library
-from barnabas.registry.kept_answers import KeptAnswers
 from barnabas.registry.permissions import read_rule, rights_of
-from barnabas.registry.rest import handler
-from barnabas.server.http import Answer, Handler, HttpRequest
+from barnabas.registry.rest.api import Api
+from barnabas.registry.rest.http import handler
+from barnabas.registry.rest.response_cache import KeptAnswers
+from barnabas.server.http.server import Answer, Handler, HttpRequest
 from memory_registry import MemoryLog
 
 

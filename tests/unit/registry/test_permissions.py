@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from barnabas.registry.login import read_permissions
 from barnabas.registry.permissions import EVERYTHING, Operation, Rights, read_rule, rights_of
-from barnabas.registry.routes import ROUTES, find_route
+from barnabas.registry.rest.login import read_permissions
+from barnabas.registry.rest.routes import ROUTES, find_route
 from barnabas.registry.subjects import Subject
 from memory_registry import MemoryRegistry
 

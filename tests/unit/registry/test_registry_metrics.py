@@ -6,13 +6,13 @@ import h11
 import pytest
 
 from barnabas.client.cluster import Cluster
-from barnabas.registry.log_reader import LogReader
-from barnabas.registry.metrics import RequestStatistics, add_registry_metrics
+from barnabas.registry.log.reader import LogReader
 from barnabas.registry.records import Schema, SchemaVersion
+from barnabas.registry.rest.metrics import RequestStatistics, add_registry_metrics
 from barnabas.registry.state import State
 from barnabas.registry.subjects import Subject
-from barnabas.server.http import Answer, HttpError, HttpRequest
-from barnabas.server.metrics import Metrics
+from barnabas.server.http.server import Answer, HttpError, HttpRequest
+from barnabas.server.monitoring.metrics import Metrics
 
 
 async def test_requests_are_counted_by_route_and_status() -> None:

@@ -5,7 +5,7 @@ import base64
 import pytest
 
 from barnabas.cli.registry import _provided
-from barnabas.registry.login import _known_user, read_users
+from barnabas.registry.rest.login import _known_user, read_users
 from barnabas.registry.settings import read_settings
 
 STORE = {"kafkastore.bootstrap.servers": "a:1"}

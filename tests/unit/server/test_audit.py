@@ -20,11 +20,11 @@ from barnabas.protocol.messages.create_acls import CreateAclsRequest, CreateAcls
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from barnabas.protocol.messages.produce import ProduceRequest
-from barnabas.server.audit import AuditLog, Outlet
-from barnabas.server.audit_lines import act, line, refusal
+from barnabas.server.audit.lines import act, line, refusal
+from barnabas.server.audit.log import AuditLog, Outlet
+from barnabas.server.authentication.principal import Principal
 from barnabas.server.environment import Environment
-from barnabas.server.principal import Principal
-from barnabas.server.settings import Settings
+from barnabas.server.settings.settings import Settings
 from logs import capture_logs
 
 

@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 from trio.testing import MockClock
 
-from barnabas.client.sasl import Credentials, SaslError
-from barnabas.client.web import ALLOWED
-from barnabas.server.bearer import BadToken, BearerExchange, KeysAreOld, TokenRules, unsigned_claims
-from barnabas.server.login import Logins
-from barnabas.server.sasl import LoginRefused
-from barnabas.server.settings import Settings, SettingsError
-from barnabas.server.token_keys import TokenKeys
+from barnabas.client.authentication.sasl import Credentials, SaslError
+from barnabas.client.authentication.token_endpoint import ALLOWED
+from barnabas.server.authentication.jwks import TokenKeys
+from barnabas.server.authentication.login import Logins
+from barnabas.server.authentication.oauthbearer import BadToken, BearerExchange, KeysAreOld, TokenRules, unsigned_claims
+from barnabas.server.authentication.sasl import LoginRefused
+from barnabas.server.settings.settings import Settings, SettingsError
 from token_issuer import AUDIENCE, ISSUER, Issuer
 
 GOOD = {"sub": "alice", "exp": 1100, "iat": 900, "iss": "i", "aud": ["x", "kafka"], "scope": "read write", "name": "Al"}

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from barnabas.server.certificate_end import certificate_end
+from barnabas.server.tls.expiry import certificate_end
 from tls import authority
 
 

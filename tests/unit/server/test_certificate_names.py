@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from barnabas.server.certificate_names import distinguished_name, parse_rules, subject_of, user_name
+from barnabas.server.tls.principal_mapping import distinguished_name, parse_rules, subject_of, user_name
 from tls import STORES
 
 SUBJECT = (

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from barnabas.raft.log_view import EpochOffset
-from barnabas.server.committed_note import CommittedNote, parse_note
+from barnabas.server.quorum.commit_checkpoint import CommittedNote, parse_note
 
 TOPIC = bytes(range(16))
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.access import Asked, resolve
+from barnabas.cli.connection.access import Asked, resolve
 from barnabas.cli.failures import UsageError
-from barnabas.server.config_providers import ConfigProviders
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings.config_providers import ConfigProviders
+from barnabas.server.settings.settings import Settings, SettingsError
 
 KINDS = {"file": "FileConfigProvider", "dir": "DirectoryConfigProvider", "env": "EnvVarConfigProvider"}
 PROVIDERS = {

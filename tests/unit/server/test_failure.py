@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from barnabas.server.failure import NodeFailure, cause_of
-from barnabas.storage.disk import StorageError
+from barnabas.storage.disk.disk import StorageError
 
 FULL = StorageError("/data", "t-0", OSError(28, "No space left on device"))
 ENDED = NodeFailure("the metadata log failed")

@@ -12,11 +12,11 @@ from barnabas.net.memory import MemoryNetwork
 from barnabas.raft.checkpoint import decode_checkpoint
 from barnabas.server.environment import Environment
 from barnabas.server.failure import NodeFailure
-from barnabas.server.first_start import format_at_first_start
-from barnabas.server.format import format_directory
-from barnabas.server.settings import Settings, SettingsError
-from barnabas.storage.checkpoint import MetaProperties
-from barnabas.storage.real_disk import RealDisk
+from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.startup.auto_format import format_at_first_start
+from barnabas.server.startup.format import format_directory
+from barnabas.storage.disk.checkpoint import MetaProperties
+from barnabas.storage.disk.real_disk import RealDisk
 
 CLUSTER = "bDC8Gy2QRtynCQ3fi7bZ3g"
 CHECKPOINT = "__cluster_metadata-0/00000000000000000000-0000000000.checkpoint"

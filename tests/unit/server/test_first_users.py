@@ -8,17 +8,24 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.client.sasl import Credentials
+from barnabas.client.authentication.sasl import Credentials
 from barnabas.metadata.records import decode_record
 from barnabas.metadata.users import UsersImage
-from barnabas.server.first_users import OLD, REVEALING, SETTING, configured_users, doubtful_salts, parse_first_user
-from barnabas.server.format import format_directory
-from barnabas.server.metadata_log import MetadataLog
-from barnabas.server.principal import Principal
-from barnabas.server.quorum_config import metadata_log_config
-from barnabas.server.sasl import ScramExchange
-from barnabas.server.settings import Settings, SettingsError
-from barnabas.storage.real_disk import RealDisk
+from barnabas.server.authentication.principal import Principal
+from barnabas.server.authentication.sasl import ScramExchange
+from barnabas.server.quorum.config import metadata_log_config
+from barnabas.server.quorum.metadata_log import MetadataLog
+from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.startup.format import format_directory
+from barnabas.server.startup.initial_users import (
+    OLD,
+    REVEALING,
+    SETTING,
+    configured_users,
+    doubtful_salts,
+    parse_first_user,
+)
+from barnabas.storage.disk.real_disk import RealDisk
 
 SALTED = base64.b64encode(hashlib.pbkdf2_hmac("sha256", b"secret", b"salt", 8192)).decode()
 SALT = base64.b64encode(b"salt").decode()

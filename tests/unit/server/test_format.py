@@ -11,16 +11,12 @@ import pytest
 from barnabas.protocol.types import uuid_text
 from barnabas.raft.checkpoint import decode_checkpoint
 from barnabas.server.failure import NodeFailure
-from barnabas.server.format import (
-    Formatted,
-    format_directory,
-    parse_initial_controllers,
-)
-from barnabas.server.log_dirs import log_directories
-from barnabas.server.settings import Settings
-from barnabas.storage.checkpoint import META_PROPERTIES, MetaProperties
-from barnabas.storage.disk import Buffer
-from barnabas.storage.real_disk import RealDisk
+from barnabas.server.settings.log_dirs import log_directories
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.format import Formatted, format_directory, parse_initial_controllers
+from barnabas.storage.disk.checkpoint import META_PROPERTIES, MetaProperties
+from barnabas.storage.disk.disk import Buffer
+from barnabas.storage.disk.real_disk import RealDisk
 
 CLUSTER = "bDC8Gy2QRtynCQ3fi7bZ3g"
 CHECKPOINT = "__cluster_metadata-0/00000000000000000000-0000000000.checkpoint"

@@ -11,12 +11,12 @@ import trio.testing
 
 from barnabas.net.memory import MemoryNetwork
 from barnabas.net.transport import Transport
-from barnabas.server.endpoints import http_address
 from barnabas.server.failure import NodeFailure
-from barnabas.server.http import Answer, HttpServer, json_answer
-from barnabas.server.metrics import Metrics
-from barnabas.server.node_pages import Page, node_pages, show
-from barnabas.server.settings import Settings
+from barnabas.server.http.node_pages import Page, node_pages, show
+from barnabas.server.http.server import Answer, HttpServer, json_answer
+from barnabas.server.monitoring.metrics import Metrics
+from barnabas.server.settings.endpoints import http_address
+from barnabas.server.settings.settings import Settings
 
 PAGES: dict[str, Page] = {
     "/ok": lambda: Answer(200, "text/plain", b"fine\n"),

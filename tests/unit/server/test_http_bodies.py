@@ -10,7 +10,7 @@ import trio.testing
 
 from barnabas.net.memory import MemoryNetwork
 from barnabas.net.transport import Network, TcpNetwork, Transport
-from barnabas.server.http import Answer, HttpLimits, HttpRequest, HttpServer
+from barnabas.server.http.server import Answer, HttpLimits, HttpRequest, HttpServer
 
 LIMITS = HttpLimits(max_body_bytes=1000)
 

@@ -9,7 +9,7 @@ from immutables import Map
 from barnabas.metadata.features import METADATA_VERSION, FeaturesImage
 from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.metadata.log_epochs import LogEpochs
-from barnabas.server.image_snapshots import ImageSnapshots, read_image
+from barnabas.server.quorum.image_snapshots import ImageSnapshots, read_image
 
 
 def test_a_later_snapshot_knows_epochs_that_only_the_one_before_it_found_in_the_log() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.server.kerberos_names import local_name, parse_rules
+from barnabas.server.authentication.kerberos_names import local_name, parse_rules
 
 
 @pytest.mark.parametrize(

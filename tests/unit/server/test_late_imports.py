@@ -8,7 +8,7 @@ import sys
 PROGRAM = """
 import os, resource, sys
 from barnabas.server.late_imports import import_late
-from barnabas.storage.spare_descriptors import keep_spares
+from barnabas.storage.disk.spare_descriptors import keep_spares
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (100, 100))
 keep_spares()
@@ -18,8 +18,8 @@ try:
         opened.append(os.open(os.devnull, os.O_RDONLY))
 except OSError as error:
     print(error.strerror)
-print(import_late("barnabas.controller.quotas") is sys.modules["barnabas.controller.quotas"])
-print(import_late("barnabas.controller.quotas").__name__)
+print(import_late("barnabas.controller.security.quotas") is sys.modules["barnabas.controller.security.quotas"])
+print(import_late("barnabas.controller.security.quotas").__name__)
 try:
     opened.append(os.open(os.devnull, os.O_RDONLY))
 except OSError as error:
@@ -32,6 +32,6 @@ def test_without_free_descriptors() -> None:
     assert done.stdout.splitlines() == [
         "Too many open files",
         "True",
-        "barnabas.controller.quotas",
+        "barnabas.controller.security.quotas",
         "Too many open files",
     ], done.stderr

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.server.node_checks import check_listeners
-from barnabas.server.role_settings import parts_of
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings.roles import parts_of
+from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.startup.node_checks import check_listeners
 
 
 @pytest.mark.parametrize(("listener", "role"), [("PLAINTEXT", "controller"), ("CONTROLLER", "broker")])

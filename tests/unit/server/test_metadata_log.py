@@ -15,7 +15,7 @@ from barnabas.raft.log_view import Batch, EpochOffset
 from barnabas.raft.ready import LeaderChange, Payload
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
 from barnabas.server.failure import NodeFailure
-from barnabas.server.metadata_log import (
+from barnabas.server.quorum.metadata_log import (
     MAX_BATCH_BYTES,
     METADATA_FOLDER,
     PREFERRED_BATCH_BYTES,
@@ -25,9 +25,9 @@ from barnabas.server.metadata_log import (
     split_records,
     whole_batches,
 )
-from barnabas.storage.checkpoint import parse_partition_metadata
 from barnabas.storage.config import LogConfig
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.disk.checkpoint import parse_partition_metadata
+from barnabas.storage.disk.real_disk import RealDisk
 
 FIRST, SECOND = (
     VoterSet((Voter(ReplicaKey(1, bytes([1]) * 16), (VoterEndpoint("CONTROLLER", "h", port),)),)) for port in (1, 2)

@@ -6,9 +6,9 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
-from barnabas.server.metrics import LATENCY_BOUNDS, Histogram, Metrics
-from barnabas.server.probes import CollectorPauses, LoopDelay, add_probe_metrics
-from barnabas.server.request_metrics import add_server_metrics
+from barnabas.server.listeners.metrics import add_server_metrics
+from barnabas.server.monitoring.metrics import LATENCY_BOUNDS, Histogram, Metrics
+from barnabas.server.monitoring.probes import CollectorPauses, LoopDelay, add_probe_metrics
 from server_harness import ServerHarness
 
 

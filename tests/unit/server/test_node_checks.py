@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.server.node_checks import Role, check_node
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.startup.node_checks import Role, check_node
 
 BROKER = {
     "process.roles": "broker",

@@ -27,13 +27,13 @@ from barnabas.protocol.messages import request_class, response_class
 from barnabas.protocol.messages.delete_topics import DeleteTopicsRequest
 from barnabas.protocol.messages.metadata import MetadataRequest
 from barnabas.protocol.schema import snake_case
-from barnabas.server.apis import APIS, FORWARDED, served_request_class
-from barnabas.server.dispatch import Request
-from barnabas.server.permissions.coverage import resource_fields, unchecked
-from barnabas.server.permissions.guard import PermissionGuard
-from barnabas.server.permissions.needs import Each
-from barnabas.server.permissions.table import ON_BROKERS, needs_of
-from barnabas.server.principal import Principal
+from barnabas.server.authentication.principal import Principal
+from barnabas.server.authorization.coverage import resource_fields, unchecked
+from barnabas.server.authorization.guard import PermissionGuard
+from barnabas.server.authorization.needs import Each
+from barnabas.server.authorization.table import ON_BROKERS, needs_of
+from barnabas.server.requests.apis import APIS, FORWARDED, served_request_class
+from barnabas.server.requests.dispatch import Request
 from barnabas.server.rights import Rights
 from permissions import ID, NEEDED, filled, requirements, sample
 

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from barnabas.protocol.errors import LocalProtocolError
-from barnabas.server.pipeline import Pipeline, Slot
+from barnabas.server.requests.response_order import Pipeline, Slot
 
 
 def opened(pipeline: Pipeline, count: int, size: int = 10) -> list[Slot]:

@@ -15,10 +15,10 @@ import trio
 import trio.testing
 
 from barnabas.server.failure import NodeFailure
-from barnabas.server.listener import CannotListen
-from barnabas.server.probes import CollectorPauses, LoopDelay, freeze_collector
+from barnabas.server.listeners.listener import CannotListen
+from barnabas.server.monitoring.probes import CollectorPauses, LoopDelay, freeze_collector
 from barnabas.server.process import NodeProcess, StopRequest, report, run_process
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings.settings import Settings, SettingsError
 
 
 @pytest.fixture(autouse=True)

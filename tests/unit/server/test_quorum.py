@@ -15,20 +15,20 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.record_builder import build_batch
 from barnabas.raft.election_state import ElectionState
-from barnabas.raft.observer import Observer
-from barnabas.server.committed_batch import CommittedBatch
+from barnabas.raft.roles.observer import Observer
 from barnabas.server.failure import NodeFailure
-from barnabas.server.metadata_log import (
+from barnabas.server.quorum.committed_batch import CommittedBatch
+from barnabas.server.quorum.driver import NotLeader
+from barnabas.server.quorum.metadata_log import (
     MAX_BATCH_BYTES,
     METADATA_FOLDER,
     PREFERRED_BATCH_BYTES,
     QUORUM_STATE,
     MetadataLog,
 )
-from barnabas.server.quorum import NotLeader
 from barnabas.storage.config import LogConfig
-from barnabas.storage.disk import StorageError
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.real_disk import RealDisk
 from quorum_harness import Cell, Member, replica
 
 NewCell = Callable[..., Cell]

@@ -20,7 +20,7 @@ from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.messages import FetchSnapshotRequest as RaftFetchSnapshotRequest
 from barnabas.raft.messages import VoteRequest as RaftVoteRequest
 from barnabas.raft.trimming import SnapshotLimits
-from barnabas.server.quorum_wire import request_to_wire
+from barnabas.server.quorum.wire import request_to_wire
 from quorum_harness import CLUSTER_ID, Cell, replica
 
 

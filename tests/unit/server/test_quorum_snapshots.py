@@ -13,9 +13,9 @@ from trio.testing import MockClock
 from barnabas.raft.checkpoint import FIRST, parse_checkpoint_name
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.trimming import SnapshotLimits
-from barnabas.server.metadata_log import METADATA_FOLDER
-from barnabas.server.snapshot_files import SnapshotFiles
-from barnabas.storage.disk import File, StorageError
+from barnabas.server.quorum.metadata_log import METADATA_FOLDER
+from barnabas.server.quorum.snapshot_files import SnapshotFiles
+from barnabas.storage.disk.disk import File, StorageError
 from quorum_harness import Cell, Member
 
 OFTEN = SnapshotLimits(max_bytes=1, retention_bytes=0)

@@ -18,7 +18,7 @@ from barnabas.raft.control_records import leader_change_batch
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.ready import LeaderChange
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
-from barnabas.server.quorum_wire import (
+from barnabas.server.quorum.wire import (
     refusal_to_wire,
     request_from_wire,
     request_to_wire,

@@ -8,8 +8,8 @@ import pytest
 
 from barnabas.metadata.quotas import QuotasImage, entity_of
 from barnabas.metadata.records import ClientQuotaRecord
-from barnabas.server.quotas import ClientQuotas, Quota
-from barnabas.server.token_bucket import TokenBucket
+from barnabas.server.quotas.limits import ClientQuotas, Quota
+from barnabas.server.quotas.token_bucket import TokenBucket
 
 PRODUCED, CONSUMED, WORKED = "producer_byte_rate", "consumer_byte_rate", "request_percentage"
 

@@ -9,9 +9,9 @@ import pytest
 import trio
 from trio.testing import MockClock, wait_all_tasks_blocked
 
-from barnabas.client.connection import CannotConnect, ClientConnection
-from barnabas.client.login_network import LoginNetwork
-from barnabas.client.sasl import Credentials
+from barnabas.client.authentication.sasl import Credentials
+from barnabas.client.network.connection import CannotConnect, ClientConnection
+from barnabas.client.network.login_network import LoginNetwork
 from barnabas.metadata.authorizer import Authorizer
 from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.net.memory import MemoryNetwork
@@ -25,14 +25,14 @@ from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.messages import VoteRequest as RaftVote
 from barnabas.raft.ready import Message
 from barnabas.raft.voters import ReplicaKey, VoterEndpoint
-from barnabas.server.authorization import super_users
-from barnabas.server.links import ChangeableLink, connect_node
-from barnabas.server.login_handlers import handle_authenticate, handle_handshake
-from barnabas.server.permissions.guard import PermissionGuard
-from barnabas.server.quorum_peers import Peers
-from barnabas.server.refused_nodes import RefusedNodes
+from barnabas.server.authorization.guard import PermissionGuard
+from barnabas.server.authorization.refused_nodes import RefusedNodes
+from barnabas.server.authorization.setup import super_users
+from barnabas.server.listeners.node_connections import ChangeableLink, connect_node
+from barnabas.server.quorum.peers import Peers
+from barnabas.server.requests.login_handlers import handle_authenticate, handle_handshake
 from barnabas.server.rights import Rights
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings.settings import Settings, SettingsError
 from server_harness import ServerHarness
 
 Events = list[MutableMapping[str, Any]]

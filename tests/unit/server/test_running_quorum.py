@@ -16,8 +16,8 @@ from barnabas.protocol.messages.describe_cluster import DescribeClusterResponse
 from barnabas.raft.checkpoint import FIRST
 from barnabas.raft.log_view import EpochOffset
 from barnabas.server.failure import NodeFailure
-from barnabas.server.running_quorum import refuse_to_revive_a_voter
-from barnabas.server.settings import Settings
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.running_quorum import refuse_to_revive_a_voter
 from quorum_harness import Cell, Member
 
 

@@ -6,17 +6,17 @@ from types import SimpleNamespace
 
 import pytest
 
-from barnabas.cli.client_names import check_names
+from barnabas.cli.connection.property_names import check_names
 from barnabas.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
 from barnabas.registry.settings import read_settings
-from barnabas.server.audit_lines import login_refusal
-from barnabas.server.metrics import Metrics
-from barnabas.server.node_pages import node_pages
+from barnabas.server.audit.lines import login_refusal
+from barnabas.server.authentication.sasl import LoginRefused
+from barnabas.server.http.node_pages import node_pages
+from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.process import passwords_in_arguments
-from barnabas.server.properties import read_properties
-from barnabas.server.provided_values import note_provided
-from barnabas.server.sasl import LoginRefused
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.settings.properties import read_properties
+from barnabas.server.settings.provided_values import note_provided
+from barnabas.server.settings.settings import Settings, SettingsError
 
 
 def test_a_key_whose_lines_lack_their_backslashes_is_not_quoted(tmp_path):

@@ -4,20 +4,20 @@ import re
 
 import pytest
 
-from barnabas.broker.changeable_settings import ChangeableSettings, is_listeners
-from barnabas.broker.config_view import dynamic_broker_configs
-from barnabas.client.tokens import Renewal
-from barnabas.client.web import ALLOWED
+from barnabas.broker.dynamic_config import dynamic_broker_configs
+from barnabas.broker.reconfiguration import ChangeableSettings, is_listeners
+from barnabas.client.authentication.token_endpoint import ALLOWED
+from barnabas.client.authentication.tokens import Renewal
 from barnabas.controller.settings import controller_config
 from barnabas.metadata.configs import ConfigsDelta, ConfigsImage
 from barnabas.metadata.records import ConfigRecord, ResourceType
-from barnabas.server.authorization import STANDARD, authorizer
-from barnabas.server.definitions import node_definitions
-from barnabas.server.links import network_to
-from barnabas.server.login import Logins
-from barnabas.server.node_checks import check_node
-from barnabas.server.role_settings import parts_of
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.authentication.login import Logins
+from barnabas.server.authorization.setup import STANDARD, authorizer
+from barnabas.server.listeners.node_connections import network_to
+from barnabas.server.settings.definitions import node_definitions
+from barnabas.server.settings.roles import parts_of
+from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.startup.node_checks import check_node
 
 SECURITY = re.compile(
     r"sasl\.|security\.|principal|delegation|reauth|authoriz|authenticat|callback|policy\.class|early\.start|super\.|acl"

@@ -6,10 +6,10 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.server.authorization import STANDARD
-from barnabas.server.node_checks import check_node, notes
-from barnabas.server.role_settings import Role, parts_of
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.server.authorization.setup import STANDARD
+from barnabas.server.settings.roles import Role, parts_of
+from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.startup.node_checks import check_node, notes
 from kafka_examples import EXAMPLES
 
 BROKER = """

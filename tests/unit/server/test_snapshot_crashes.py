@@ -13,9 +13,9 @@ from barnabas.raft.checkpoint import encode_checkpoint
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.trimming import Kept
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
-from barnabas.server.metadata_log import METADATA_FOLDER, MetadataLog, first_checkpoint, whole_batches
+from barnabas.server.quorum.metadata_log import METADATA_FOLDER, MetadataLog, first_checkpoint, whole_batches
 from barnabas.storage.config import LogConfig
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.disk.real_disk import RealDisk
 
 VOTERS = VoterSet((Voter(ReplicaKey(1, bytes([1]) * 16), (VoterEndpoint("CONTROLLER", "h", 1),)),))
 CHANGES = ("open", "make_directory", "rename", "remove", "write_file")

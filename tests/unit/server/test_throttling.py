@@ -14,7 +14,7 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
-from barnabas.server.dispatch import Request
+from barnabas.server.requests.dispatch import Request
 from server_harness import RawClient, ServerHarness
 
 Clock = trio.testing.MockClock

@@ -1,10 +1,10 @@
-"""What a client may use of something: see `barnabas.server.token_bucket`."""
+"""What a client may use of something: see `barnabas.server.quotas.token_bucket`."""
 
 from __future__ import annotations
 
 import random
 
-from barnabas.server.token_bucket import TokenBucket
+from barnabas.server.quotas.token_bucket import TokenBucket
 
 
 def test_who_pauses_as_long_as_told_need_not_pause_again() -> None:

@@ -8,8 +8,8 @@ import pytest
 import trio
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
-from barnabas.server.bearer import BadToken, KeysAreOld
-from barnabas.server.token_keys import TokenKeys
+from barnabas.server.authentication.jwks import TokenKeys
+from barnabas.server.authentication.oauthbearer import BadToken, KeysAreOld
 
 
 @cache

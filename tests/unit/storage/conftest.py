@@ -15,9 +15,9 @@ import pytest
 from barnabas.protocol.record_batch import RecordBatch, parse_batch
 from barnabas.protocol.record_builder import BatchBuilder
 from barnabas.storage.config import LogConfig
-from barnabas.storage.disk import Buffer, DirectoryLocked, Entry, StorageError
-from barnabas.storage.log import PartitionLog
-from barnabas.storage.recovery import open_log
+from barnabas.storage.disk.disk import Buffer, DirectoryLocked, Entry, StorageError
+from barnabas.storage.log.partition_log import PartitionLog
+from barnabas.storage.log.recovery import open_log
 
 SECTOR = 16
 

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from barnabas.protocol.compression import Compression
 from barnabas.protocol.record_batch import ControlType, control_type
-from barnabas.storage.producer_state import ProducerStates
+from barnabas.storage.producers.state import ProducerStates
 from compaction import AMPLE, clean, header_of, keyed_batch, marker_batch, model_of, naive_round, records_of
 
 RETENTION_MS = 500

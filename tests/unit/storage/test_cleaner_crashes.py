@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from barnabas.storage.disk import StorageError
-from barnabas.storage.swap import finish_swaps
-from barnabas.storage.transaction_index import AbortedTransaction
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.log.segment_swap import finish_swaps
+from barnabas.storage.segments.transaction_index import AbortedTransaction
 from compaction import clean, keyed_batch, marker_batch, model_of, records_of
 
 if TYPE_CHECKING:

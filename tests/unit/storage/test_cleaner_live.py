@@ -9,12 +9,12 @@ from random import Random
 import pytest
 
 from barnabas.protocol.record_batch import CorruptRecords
-from barnabas.storage.cleaner import Cleaning, CleaningAborted
-from barnabas.storage.cleaner_plan import survey
+from barnabas.storage.compaction.cleaner import Cleaning, CleaningAborted
+from barnabas.storage.compaction.plan import survey
 from barnabas.storage.config import LogConfig
-from barnabas.storage.real_disk import RealDisk
-from barnabas.storage.recovery import open_log
-from barnabas.storage.timestamps import earliest, max_timestamp_offset, offset_for_timestamp
+from barnabas.storage.disk.real_disk import RealDisk
+from barnabas.storage.log.recovery import open_log
+from barnabas.storage.log.timestamps import earliest, max_timestamp_offset, offset_for_timestamp
 from compaction import AMPLE, clean, keyed_batch, records_of
 
 SETTINGS = {"cleanup_policy": ("compact", "delete"), "segment_bytes": 500, "index_interval_bytes": 100}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.storage.cleaner_plan import group_segments, survey
+from barnabas.storage.compaction.plan import group_segments, survey
 from barnabas.storage.config import MAX_LONG, LogConfig
 from compaction import keyed_batch
 

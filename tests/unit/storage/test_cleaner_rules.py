@@ -9,11 +9,11 @@ import pytest
 from barnabas.protocol.compression import Compression
 from barnabas.protocol.record_batch import DELETE_HORIZON_FLAG, CorruptRecords, parse_batch
 from barnabas.protocol.record_builder import BatchBuilder
-from barnabas.storage import swap
-from barnabas.storage.cleaner_map import OffsetMap
-from barnabas.storage.cleaner_records import raw_records
-from barnabas.storage.swap import SegmentTooLarge
-from barnabas.storage.timestamps import offset_for_timestamp
+from barnabas.storage.compaction.offset_map import OffsetMap
+from barnabas.storage.compaction.records import raw_records
+from barnabas.storage.log import segment_swap
+from barnabas.storage.log.segment_swap import SegmentTooLarge
+from barnabas.storage.log.timestamps import offset_for_timestamp
 from compaction import clean, keyed_batch, marker_batch, records_of
 
 HOUR = 3_600_000
@@ -340,7 +340,7 @@ def test_a_file_that_ends_within_a_batch_is_not_cleaned(compacted):
 
 
 def test_what_does_not_fit_into_a_segment_stays_as_it_is(compacted, monkeypatch):
-    monkeypatch.setattr(swap, "_MAX_BYTES", 100)
+    monkeypatch.setattr(segment_swap, "_MAX_BYTES", 100)
     append(compacted, (b"a", b"1" * 100), (b"a", b"2" * 100))
     with pytest.raises(SegmentTooLarge):
         roll_and_clean(compacted)

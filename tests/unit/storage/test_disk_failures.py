@@ -6,8 +6,8 @@ import errno
 
 import pytest
 
-from barnabas.storage.disk import StorageError
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.real_disk import RealDisk
 
 SETTINGS = {"segment_bytes": 400, "index_interval_bytes": 60}
 

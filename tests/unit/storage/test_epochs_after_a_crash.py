@@ -8,11 +8,11 @@ from random import Random
 import pytest
 
 from barnabas.protocol.types import ZERO_UUID
-from barnabas.storage.checkpoint import HIGH_WATERMARKS, parse_offsets
 from barnabas.storage.config import LogConfig
-from barnabas.storage.leader_epoch import FILE_NAME, LeaderEpochs, ReadEpochs
-from barnabas.storage.log_directory import format_directory
-from barnabas.storage.log_manager import LogManager
+from barnabas.storage.disk.checkpoint import HIGH_WATERMARKS, parse_offsets
+from barnabas.storage.disk.log_directory import format_directory
+from barnabas.storage.log.leader_epochs import FILE_NAME, LeaderEpochs, ReadEpochs
+from barnabas.storage.log_dirs.log_manager import LogManager
 from retention import apply_retention
 
 FILE = f"t-0/{FILE_NAME}"

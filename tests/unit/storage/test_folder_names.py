@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.storage.folder_names import DELETED, STRAY, is_claimed, is_segment, mark_of, marked, partition_of
+from barnabas.storage.disk.folder_names import DELETED, STRAY, is_claimed, is_segment, mark_of, marked, partition_of
 
 ID = 0x5B1F << 100
 

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from barnabas.storage.index import OffsetIndex, TimeIndex
+from barnabas.storage.segments.index import OffsetIndex, TimeIndex
 
 BASE = 1000
 STEPS = st.lists(

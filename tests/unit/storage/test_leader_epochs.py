@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from barnabas.storage.checkpoint import CorruptCheckpoint
-from barnabas.storage.leader_epoch import LeaderEpochs
+from barnabas.storage.disk.checkpoint import CorruptCheckpoint
+from barnabas.storage.log.leader_epochs import LeaderEpochs
 
 EPOCHS = st.integers(0, 8)
 OFFSETS = st.integers(0, 30)

@@ -9,8 +9,8 @@ import pytest
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.record_batch import iter_batches
 from barnabas.storage.config import LogConfig
-from barnabas.storage.real_disk import RealDisk
-from barnabas.storage.recovery import open_log
+from barnabas.storage.disk.real_disk import RealDisk
+from barnabas.storage.log.recovery import open_log
 
 SETTINGS = {"segment_bytes": 700, "index_interval_bytes": 150}
 

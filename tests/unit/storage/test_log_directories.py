@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from barnabas.protocol.types import uuid_text
-from barnabas.storage.checkpoint import CorruptCheckpoint, MetaProperties, parse_offsets
 from barnabas.storage.config import LogConfig
-from barnabas.storage.disk import DirectoryLocked, StorageError
-from barnabas.storage.folder_names import DELETED
-from barnabas.storage.log_directory import LogDirectory, WrongDirectory, format_directory
-from barnabas.storage.log_manager import LogManager
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.disk.checkpoint import CorruptCheckpoint, MetaProperties, parse_offsets
+from barnabas.storage.disk.disk import DirectoryLocked, StorageError
+from barnabas.storage.disk.folder_names import DELETED
+from barnabas.storage.disk.log_directory import LogDirectory, WrongDirectory, format_directory
+from barnabas.storage.disk.real_disk import RealDisk
+from barnabas.storage.log_dirs.log_manager import LogManager
 
 CLUSTER = "MkU3OEVBNTcwNTJENDM2Qg"
 TOPIC_ID = bytes(range(16))

@@ -7,10 +7,10 @@ from random import Random
 import pytest
 
 from barnabas.storage.config import LogConfig
-from barnabas.storage.disk import StorageError
-from barnabas.storage.future_log import FutureLog
-from barnabas.storage.log_directory import format_directory
-from barnabas.storage.log_manager import LogManager
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.log_directory import format_directory
+from barnabas.storage.log_dirs.future_log import FutureLog
+from barnabas.storage.log_dirs.log_manager import LogManager
 
 CLUSTER = "MkU3OEVBNTcwNTJENDM2Qg"
 TOPIC_ID = bytes(range(1, 17))

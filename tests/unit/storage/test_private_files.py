@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from barnabas.server.metadata_log import METADATA_FOLDER, MetadataLog
+from barnabas.server.quorum.metadata_log import METADATA_FOLDER, MetadataLog
 from barnabas.storage.config import LogConfig
-from barnabas.storage.real_disk import RealDisk
+from barnabas.storage.disk.real_disk import RealDisk
 
 
 def open_to_others(directory):

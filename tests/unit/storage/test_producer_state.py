@@ -8,7 +8,7 @@ from crc32c import crc32c
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.record_batch import parse_batch
 from barnabas.protocol.record_builder import build_end_txn_marker
-from barnabas.storage.producer_state import BatchMetadata, CorruptSnapshot, ProducerStates
+from barnabas.storage.producers.state import BatchMetadata, CorruptSnapshot, ProducerStates
 
 LAST = 2**31 - 1
 

@@ -9,11 +9,11 @@ from contextlib import nullcontext
 
 import pytest
 
-from barnabas.storage import cached_reads
-from barnabas.storage import disk as disk_module
-from barnabas.storage.cached_reads import by_c_library
-from barnabas.storage.disk import Entry, LogSlice, StorageError
-from barnabas.storage.real_disk import RealDisk, RealFile
+from barnabas.storage.disk import cached_reads
+from barnabas.storage.disk import disk as disk_module
+from barnabas.storage.disk.cached_reads import by_c_library
+from barnabas.storage.disk.disk import Entry, LogSlice, StorageError
+from barnabas.storage.disk.real_disk import RealDisk, RealFile
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from barnabas.storage.timestamps import max_timestamp_offset, offset_for_timestamp
+from barnabas.storage.log.timestamps import max_timestamp_offset, offset_for_timestamp
 
 LOG = "t-0/00000000000000000000.log"
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.storage.disk import StorageError
-from barnabas.storage.real_disk import NodeDisk, RealDisk
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.real_disk import NodeDisk, RealDisk
 
 
 @pytest.fixture

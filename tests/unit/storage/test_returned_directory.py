@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.storage.disk import StorageError
-from barnabas.storage.log_directory import LogDirectory, format_directory
-from barnabas.storage.real_disk import RealDisk
-from barnabas.storage.returned_directory import reopen
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.log_directory import LogDirectory, format_directory
+from barnabas.storage.disk.real_disk import RealDisk
+from barnabas.storage.log_dirs.recovered_directory import reopen
 
 ID, OTHER = b"i" * 16, b"o" * 16
 

@@ -6,7 +6,7 @@ import pytest
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.record_batch import CorruptRecords
-from barnabas.storage.follower_append import UnexpectedOffset
+from barnabas.storage.log.follower_append import UnexpectedOffset
 from retention import apply_retention
 
 FAR = 2**31

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.record_batch import ControlType, RecordBatch, control_type, iter_batches, parse_batch
 from barnabas.protocol.record_builder import build_end_txn_marker
-from barnabas.storage.transaction_index import AbortedTransaction
+from barnabas.storage.segments.transaction_index import AbortedTransaction
 
 PRODUCERS = 3
 SETTINGS = {"segment_bytes": 900, "index_interval_bytes": 100}

@@ -14,7 +14,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.record_batch import ControlType, RecordBatch, parse_batch
 from barnabas.protocol.record_builder import build_batch, build_control_batch, build_end_txn_marker
 from barnabas.storage.config import LogConfig
-from barnabas.storage.validator import ProduceRules, only_batch, validate_batch
+from barnabas.storage.log.validator import ProduceRules, only_batch, validate_batch
 
 NOW = 1_700_000_000_000
 RULES = ProduceRules()

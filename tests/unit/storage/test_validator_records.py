@@ -16,7 +16,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.record_batch import BATCH_OVERHEAD, HEADER, RecordBatch, parse_batch
 from barnabas.protocol.record_builder import BatchBuilder, build_batch
 from barnabas.storage.config import LogConfig
-from barnabas.storage.validator import ProduceRules, RecordError, RejectedRecords, only_batch, validate_batch
+from barnabas.storage.log.validator import ProduceRules, RecordError, RejectedRecords, only_batch, validate_batch
 
 NOW = 1_700_000_000_000
 RULES = ProduceRules()

@@ -6,10 +6,11 @@ import pytest
 
 from barnabas.protocol.record_batch import parse_batch
 from barnabas.protocol.record_builder import build_batch
-from barnabas.storage import segment, write_back
 from barnabas.storage.config import LogConfig
-from barnabas.storage.real_disk import RealDisk
-from barnabas.storage.recovery import open_log
+from barnabas.storage.disk import write_back
+from barnabas.storage.disk.real_disk import RealDisk
+from barnabas.storage.log.recovery import open_log
+from barnabas.storage.segments import segment
 
 
 @pytest.fixture

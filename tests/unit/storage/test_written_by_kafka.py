@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from barnabas.storage.config import LogConfig
-from barnabas.storage.real_disk import RealDisk
-from barnabas.storage.recovery import open_log
-from barnabas.storage.timestamps import offset_for_timestamp
+from barnabas.storage.disk.real_disk import RealDisk
+from barnabas.storage.log.recovery import open_log
+from barnabas.storage.log.timestamps import offset_for_timestamp
 
 FILES = Path(__file__).parent / "written_by_kafka_4_3_1"
 INDEXES = [path.name for path in sorted(FILES.iterdir()) if path.suffix in (".index", ".timeindex")]

@@ -8,8 +8,8 @@ import pytest
 from cryptography.x509.oid import ExtendedKeyUsageOID as Usage
 from structlog.testing import capture_logs
 
-from barnabas.server.links import ChangeableLink
-from barnabas.server.settings import SettingsError
+from barnabas.server.listeners.node_connections import ChangeableLink
+from barnabas.server.settings.settings import SettingsError
 from barnabas.server.tls import renewal
 from tls_meeting import DAY, Issued, client, listener, meet, node_settings
 

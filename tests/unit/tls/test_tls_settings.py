@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from barnabas.cli.connection.security_properties import security_settings
 from barnabas.cli.failures import UsageError
-from barnabas.cli.security_properties import security_settings
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.security import security_of
 from barnabas.client.tls import ciphers
 from barnabas.registry.settings import node_settings as of_registry
-from barnabas.server.definitions import node_definitions
-from barnabas.server.settings import SettingsError
+from barnabas.server.settings.definitions import node_definitions
+from barnabas.server.settings.settings import SettingsError
 from barnabas.server.tls import encrypted
 from tls import STORES
 from tls_meeting import client, listener, meet, node_settings

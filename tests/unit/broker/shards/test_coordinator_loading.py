@@ -7,13 +7,13 @@ from typing import Any
 import pytest
 import trio
 
-from barnabas.broker.shards.shard import ShardState
+from barnabas.broker.coordinators.shard import ShardState
 from barnabas.metadata.records import PartitionRecord, TopicRecord
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.record_builder import BatchBuilder
 from barnabas.replicated.records import TransactionEnd
 from barnabas.replicated.runtime import Result
-from barnabas.storage.disk import LogSlice, StorageError
+from barnabas.storage.disk.disk import LogSlice, StorageError
 from ledger import TOPIC, Ledger, LedgerHarness, entry
 
 LOADING = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS

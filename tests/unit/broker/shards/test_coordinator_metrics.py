@@ -7,7 +7,7 @@ from typing import Any, cast
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from barnabas.broker.shards.statistics import GroupStatistics, add_coordinator_metrics, add_group_metrics
+from barnabas.broker.coordinators.statistics import GroupStatistics, add_coordinator_metrics, add_group_metrics
 from barnabas.protocol.errors import ErrorCode
 from barnabas.replicated.groups.events import (
     GroupEvent,
@@ -17,7 +17,7 @@ from barnabas.replicated.groups.events import (
     OffsetsExpired,
     Rebalanced,
 )
-from barnabas.server.metrics import Metrics
+from barnabas.server.monitoring.metrics import Metrics
 from ledger import TOPIC, LedgerHarness
 
 

@@ -9,7 +9,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from barnabas.broker.handlers.find_coordinator import CoordinatorType, FindCoordinatorHandler
+from barnabas.broker.handlers.cluster.find_coordinator import CoordinatorType, FindCoordinatorHandler
 from barnabas.metadata.records import BrokerRegistrationChangeRecord, FencingChange, PartitionChangeRecord
 from barnabas.protocol import codec
 from barnabas.protocol.errors import ErrorCode

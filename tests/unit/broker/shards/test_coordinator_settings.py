@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.broker.shards.settings import consumer_config, group_config
-from barnabas.server.settings import Settings, SettingsError
+from barnabas.broker.coordinators.settings import consumer_config, group_config
+from barnabas.server.settings.settings import Settings, SettingsError
 
 
 def test_the_nodes_settings() -> None:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.broker.shards.coordinators import java_hash, partition_of
+from barnabas.broker.coordinators.coordinators import java_hash, partition_of
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError, WireError
 from barnabas.protocol.record_batch import end_txn_marker, iter_batches
 from barnabas.replicated.answers import Decision, OnceWaiter
 from barnabas.replicated.records import OFFSETS, TransactionEnd
 from barnabas.replicated.runtime import Result
-from barnabas.storage.disk import StorageError
+from barnabas.storage.disk.disk import StorageError
 from ledger import TOPIC, WRITE_TIMEOUT, Ledger, LedgerHarness, entry
 
 NOT_COORDINATOR = ErrorCode.NOT_COORDINATOR

@@ -11,7 +11,7 @@ import pytest
 import trio
 import trio.testing
 
-from barnabas.broker.late_requests import LateRequests
+from barnabas.broker.groups.late_requests import LateRequests
 from barnabas.protocol.errors import ErrorCode
 from barnabas.replicated.contact import CONTACT_SECONDS, HEARTBEAT_SECONDS
 from barnabas.replicated.groups.config import GroupConfig

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from barnabas.broker.peer_channels import PeerUnavailable
-from barnabas.broker.shards.marker_sender import MarkerSender
+from barnabas.broker.channels.peer_channels import PeerUnavailable
+from barnabas.broker.transactions.marker_sender import MarkerSender
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.write_txn_markers import WriteTxnMarkersRequest, WriteTxnMarkersResponse
 from barnabas.replicated.answers import Waiter

@@ -14,7 +14,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.delete_groups import DeleteGroupsRequest
-from barnabas.replicated.groups.classic_group import ClassicGroup, ClassicState
+from barnabas.replicated.groups.classic.group import ClassicGroup, ClassicState
 from barnabas.replicated.groups.config import GroupConfig
 from group_harness import Asked, GroupHarness
 from group_requests import commit, delete_offsets, fetch, heartbeat, join, leave, sync, txn_commit

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from barnabas.protocol.errors import ErrorCode
-from barnabas.replicated.groups.classic_group import ClassicGroup
+from barnabas.replicated.groups.classic.group import ClassicGroup
 from barnabas.replicated.groups.config import GroupConfig
 from group_harness import Asked, GroupHarness
 from group_requests import heartbeat, join, leave, subscription, sync

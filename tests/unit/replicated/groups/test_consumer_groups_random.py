@@ -14,7 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from barnabas.protocol.errors import ErrorCode
-from barnabas.replicated.groups.consumer_group import ConsumerGroup, each_partition
+from barnabas.replicated.groups.consumer.group import ConsumerGroup, each_partition
 from barnabas.replicated.records import OFFSETS, CoordinatorRecord, Record
 from consumer_groups import GROUP, ConsumerGroupsHarness, Member, settle
 

@@ -11,8 +11,8 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest
 from barnabas.replicated.groups.assignors import ASSIGNORS
-from barnabas.replicated.groups.consumer_heartbeat import check_heartbeat
-from barnabas.replicated.groups.offsets_commit import check_txn_commit
+from barnabas.replicated.groups.consumer.heartbeat import check_heartbeat
+from barnabas.replicated.groups.offsets.commit import check_txn_commit
 from consumer_groups import GROUP, ConsumerGroupsHarness, Member, settle, topic_id
 from group_requests import txn_commit
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from barnabas.protocol.errors import ErrorCode
 from barnabas.replicated.groups.config import GroupConfig
-from barnabas.replicated.groups.consumer_group import ConsumerGroup
+from barnabas.replicated.groups.consumer.group import ConsumerGroup
 from consumer_groups import GROUP, ConsumerGroupsHarness, Member
 from eager_members import EagerMember
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.replicated.groups.classic_group import ClassicGroup
+from barnabas.replicated.groups.classic.group import ClassicGroup
 from barnabas.replicated.groups.config import GroupConfig
-from barnabas.replicated.groups.offsets import GroupOffsets
+from barnabas.replicated.groups.offsets.state import GroupOffsets
 from group_harness import GroupHarness
 from group_requests import commit, delete_offsets, heartbeat, join, leave, subscription, sync, txn_commit
 

@@ -1,0 +1,123 @@
+"""Regular work on a broker's logs: checkpoints, retention, closing idle files, forgetting idle producers.
+
+Nothing is written while nothing changes. An idle broker only checks every few seconds whether its high watermarks have
+moved, and whether its log directories are still there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, replace
+from functools import partial
+from math import inf
+from typing import TYPE_CHECKING, Final
+
+from barnabas.storage.disk.disk import StorageError
+
+if TYPE_CHECKING:
+    from barnabas.broker.replicas.replica_manager import ReplicaManager
+    from barnabas.storage.disk.log_directory import LogDirectory
+
+_PRODUCER_EXPIRATION_INTERVAL: Final = 600.0
+_RELEASE_INTERVAL: Final = 60.0
+
+
+@dataclass(frozen=True, slots=True)
+class HousekeepingConfig:
+    """Intervals are in seconds, except `producer_expiration_ms`."""
+
+    checkpoint_interval: float = 5.0
+    """`replica.high.watermark.checkpoint.interval.ms`"""
+    retention_interval: float = 300.0
+    """`log.retention.check.interval.ms`"""
+    retention_delay: float = 30.0
+    """`log.initial.task.delay.ms`: the delay before retention first runs, unless its interval is shorter"""
+    producer_expiration_ms: int = 86_400_000
+    """`producer.id.expiration.ms`"""
+
+
+class LogHousekeeping:
+    """See the module's text."""
+
+    def __init__(self, manager: ReplicaManager, config: HousekeepingConfig) -> None:
+        self._manager: Final = manager
+        self._config = config
+        self._written: dict[tuple[str, int], int] = {}
+        self._writing = False
+
+    def expire_producers_after(self, milliseconds: int) -> None:
+        """`producer.id.expiration.ms` has changed."""
+        self._config = replace(self._config, producer_expiration_ms=milliseconds)
+
+    def start(self) -> None:
+        """Start the work, which the replica manager's timers repeat."""
+        config = self._config
+        self._every(config.checkpoint_interval, self.checkpoint)
+        self._every(config.retention_interval, self.apply_retention, first=config.retention_delay)
+        self._every(_PRODUCER_EXPIRATION_INTERVAL, self.expire_producers)
+        self._every(_RELEASE_INTERVAL, self.release_idle)
+
+    def _every(self, interval: float, call: Callable[[], object], *, first: float = inf) -> None:
+        def run() -> None:
+            call()
+            self._every(interval, call)
+
+        self._manager.timers.call_at(self._manager.clock() + min(first, interval), run)
+
+    def checkpoint(self) -> None:
+        """Write the high watermarks, recovery points and start offsets to disk if any has changed.
+
+        Otherwise only check the directories, because nothing else would show that a disk is gone.
+        """
+        if self._writing:
+            return
+        self._writing = True
+        manager = self._manager
+        high_watermarks = manager.high_watermarks()
+        work: Callable[[], list[StorageError]]
+        if high_watermarks == self._written:
+            work = partial(_missing, manager.logs.online)
+        else:
+            work = manager.logs.prepare_checkpoint(high_watermarks).run
+        failures: list[StorageError] = []
+
+        def done() -> None:
+            self._writing = False
+            if not failures:
+                self._written = high_watermarks
+            for failure in failures:
+                manager.storage_failed(failure)
+
+        manager.background.in_thread(lambda: failures.extend(work()), done, manager.storage_failed)
+
+    def apply_retention(self) -> None:
+        """Delete old segments."""
+        manager = self._manager
+        now_ms = manager.wall_clock_ms()
+        for partition in list(manager):
+            if not partition.error:
+                try:
+                    start = partition.log.retained_from(partition.high_watermark, now_ms)
+                except StorageError as error:
+                    manager.storage_failed(error)
+                else:
+                    manager.log_starts.move_to(partition, start)
+
+    def expire_producers(self) -> None:
+        """Forget producers that have not written for a long time."""
+        self._manager.logs.expire_producers(self._manager.wall_clock_ms(), self._config.producer_expiration_ms)
+
+    def release_idle(self) -> None:
+        """Close files that were not used recently."""
+        self._manager.logs.release_idle()
+
+
+def _missing(directories: Iterable[LogDirectory]) -> list[StorageError]:
+    """The errors of directories that cannot be examined. Runs in a thread."""
+    errors = []
+    for directory in directories:
+        try:
+            directory.disk.space()
+        except StorageError as error:
+            errors.append(error)
+    return errors

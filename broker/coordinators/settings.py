@@ -1,0 +1,91 @@
+"""Reads the configuration of coordinators from a node's settings."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING
+
+from barnabas.replicated.groups.config import GroupConfig
+from barnabas.replicated.groups.consumer_config import ASSIGNOR_NAMES, Bounded, ConsumerConfig
+from barnabas.replicated.transactions.config import TransactionConfig
+from barnabas.server.settings.settings import SettingsError
+
+if TYPE_CHECKING:
+    from barnabas.server.settings.settings import Settings
+
+
+def group_config(settings: Settings) -> GroupConfig:
+    """The configuration of groups of both protocols. Raises `SettingsError` if it cannot work."""
+    return GroupConfig(
+        min_session_timeout_ms=settings.int("group.min.session.timeout.ms"),
+        max_session_timeout_ms=settings.int("group.max.session.timeout.ms"),
+        initial_rebalance_delay=settings.seconds("group.initial.rebalance.delay.ms"),
+        max_size=settings.int("group.max.size"),
+        max_metadata_size=settings.int("offset.metadata.max.bytes"),
+        retention_ms=settings.int("offsets.retention.minutes") * 60_000,
+        retention_check_interval=settings.seconds("offsets.retention.check.interval.ms"),
+        consumer=consumer_config(settings),
+    )
+
+
+def consumer_config(settings: Settings) -> ConsumerConfig:
+    """The configuration of groups of the new protocol (KIP-848). Raises `SettingsError` if it cannot work."""
+    config = ConsumerConfig(
+        session_timeout_ms=_bounded(settings, "session.timeout.ms"),
+        heartbeat_interval_ms=_bounded(settings, "heartbeat.interval.ms"),
+        assignment_interval_ms=_bounded(settings, "assignment.interval.ms"),
+        max_size=settings.int("group.consumer.max.size"),
+        broker_id=settings.int("node.id"),
+        classic_max_size=settings.int("group.max.size"),
+        assignors=tuple(settings.list("group.consumer.assignors")),
+        migration_policy=settings.str("group.consumer.migration.policy").lower(),
+    )
+    mistakes = list(_mistakes(config, settings))
+    if mistakes:
+        raise SettingsError(mistakes)
+    return config
+
+
+def check_assignment_interval(settings: Settings) -> Callable[[], None]:
+    """Raises `SettingsError` if it is out of bounds. There is nothing to apply: groups read it from the metadata."""
+    consumer_config(settings)
+    return lambda: None
+
+
+def transaction_config(settings: Settings) -> TransactionConfig:
+    """The configuration of the transaction coordinator."""
+    return TransactionConfig(
+        abort_interval=settings.seconds("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
+        id_expiration_ms=settings.int("transactional.id.expiration.ms"),
+        expiration_interval=settings.seconds("transaction.remove.expired.transaction.cleanup.interval.ms"),
+    )
+
+
+def _bounded(settings: Settings, name: str) -> Bounded:
+    return Bounded(
+        settings.int(f"group.consumer.{name}"),
+        settings.int(f"group.consumer.min.{name}"),
+        settings.int(f"group.consumer.max.{name}"),
+    )
+
+
+def _mistakes(config: ConsumerConfig, settings: Settings) -> Iterator[str]:
+    for name in sorted({*config.assignors} - {*ASSIGNOR_NAMES}):
+        place, known = settings.place("group.consumer.assignors"), ", ".join(ASSIGNOR_NAMES)
+        yield f"{place}: group.consumer.assignors: {name} is unknown; the known ones are {known}"
+    if not config.assignors:
+        yield f"{settings.place('group.consumer.assignors')}: group.consumer.assignors is empty"
+    for name, bounded in (
+        ("session.timeout.ms", config.session_timeout_ms),
+        ("heartbeat.interval.ms", config.heartbeat_interval_ms),
+        ("assignment.interval.ms", config.assignment_interval_ms),
+    ):
+        if not bounded.lowest <= bounded.value <= bounded.highest:
+            names = [f"group.consumer.{bound}{name}" for bound in ("", "min.", "max.")]
+            yield (
+                f"{settings.place(*names)}: {names[0]} ({bounded.value}) is not between {names[1]} "
+                f"({bounded.lowest}) and {names[2]} ({bounded.highest})"
+            )
+    if config.heartbeat_interval_ms.value >= config.session_timeout_ms.value:
+        names = ["group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms"]
+        yield f"{settings.place(*names)}: {names[0]} must be less than {names[1]}"

@@ -1,0 +1,488 @@
+"""One Fetch request, from its first check of the partitions to its answer.
+
+A fetch checks the changed partitions of its session, and works out the answer for each (`_Look`). It does not read from
+the disk yet. It is answered at once if it may not wait, if there is enough to send, or if the client must know
+something: an error, a diverging epoch, or a better replica to read from. Otherwise it waits. When one of its partitions
+changes, the fetch checks that partition again.
+
+When the fetch is answered, the session notes what the client now knows. Records in memory are used directly. Larger
+amounts are sent from the page cache with `sendfile`, and others are read in a thread.
+
+A follower's fetch also reports the follower's position. This counts once, for the partitions that the request names. It
+may move a high watermark, and a client that waited for that may write to any partition at once. So partitions may
+change while a fetch checks them, and need another check before their answer is made.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final, Protocol
+
+from barnabas.broker.fetch.fetch_session import FetchContext, SessionPartition, TopicKey
+from barnabas.broker.fetch.replication_throttle import later
+from barnabas.broker.fetch.whole_batches import whole_batches
+from barnabas.broker.partitions.divergence import diverging_epoch
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.messages.fetch import FetchResponse
+from barnabas.storage.disk.disk import LogSlice, StorageError
+from barnabas.storage.segments.index import CorruptIndex
+
+if TYPE_CHECKING:
+    from barnabas.broker.fetch.replication_throttle import ReplicationThrottles, Throttle
+    from barnabas.broker.partitions.isr import IsrChange
+    from barnabas.broker.partitions.partition import Partition
+    from barnabas.broker.partitions.statistics import ReplicaStatistics
+
+PartitionData = FetchResponse.PartitionData
+
+_SENDFILE_BYTES: Final = 64 * 1024
+_FIRST_VERSION_WITH_STORAGE_ERROR: Final = 6
+_NOTHING: Final = memoryview(b"")
+
+
+class FetchHost(Protocol):
+    """The parts of the broker that a fetch uses."""
+
+    def clock(self) -> float:
+        """The time in seconds."""
+        ...
+
+    def find(self, topic: TopicKey, index: int) -> Partition:
+        """The replica on this broker. WireError if there is none."""
+        ...
+
+    def preferred_replica(self, partition: Partition, rack: str, offset: int) -> int | None:
+        """A replica that has `offset` and is closer to the client than this leader (KIP-392)."""
+        ...
+
+    def change_isr(self, partition: Partition, change: IsrChange) -> None:
+        """Send an ISR change to the controller."""
+        ...
+
+    def storage_failed(self, error: StorageError) -> None:
+        """A log directory has failed."""
+        ...
+
+    def look_again(self, fetch: PendingFetch) -> None:
+        """Call the fetch's `look_again` soon, after the current work."""
+        ...
+
+    def wait(self, fetch: PendingFetch, limit: float) -> None:
+        """Call the fetch's `expire` after `limit` seconds, unless it is done."""
+        ...
+
+    @property
+    def statistics(self) -> ReplicaStatistics:
+        """Counts what is sent."""
+        ...
+
+    @property
+    def throttles(self) -> ReplicationThrottles:
+        """Limits on what followers get."""
+        ...
+
+    def look_later(self, asked: SessionPartition, delay: float) -> None:
+        """Treat the partition as changed in `delay` seconds."""
+        ...
+
+    def read_then(self, reads: list[tuple[PartitionData, LogSlice]], then: Callable[[], None]) -> None:
+        """Read these slices in a thread into the partitions' records, then call `then` on the event loop."""
+        ...
+
+
+class FetchParams:
+    """The values of a request that concern all of its partitions."""
+
+    __slots__ = (
+        "leader_only",
+        "max_bytes",
+        "max_wait",
+        "may_read",
+        "min_bytes",
+        "quota",
+        "rack",
+        "read_committed",
+        "replica_epoch",
+        "replica_id",
+        "version",
+    )
+
+    def __init__(
+        self,
+        *,
+        version: int,
+        max_wait: float = 0.0,
+        min_bytes: int = 0,
+        max_bytes: int = 0x7FFFFFFF,
+        replica_id: int = -1,
+        replica_epoch: int = -1,
+        read_committed: bool = False,
+        rack: str = "",
+        may_read: Callable[[TopicKey], bool] | None = None,
+    ) -> None:
+        """`max_wait` is in seconds. `may_read` returns whether the client may read a topic; None allows all topics."""
+        self.version = version
+        self.max_wait = max_wait
+        self.max_bytes = max_bytes
+        self.min_bytes = min(min_bytes, max_bytes)
+        self.replica_id = replica_id
+        self.replica_epoch = replica_epoch
+        self.read_committed = read_committed
+        self.rack = rack
+        self.may_read = may_read
+        self.quota: Callable[[], int | None] | None = None
+        """Returns the most bytes that the client's quota allows now, or None if it has no quota."""
+        # Followers serve consumers since v11, in which the answer can name them. Replicas copy only from the leader.
+        self.leader_only = replica_id >= 0 or version < 11
+
+    @property
+    def from_follower(self) -> bool:
+        return self.replica_id >= 0
+
+
+class _Look:
+    """The result of checking one partition."""
+
+    __slots__ = ("asked", "data", "is_held_back", "quiet", "records", "urgent")
+
+    def __init__(self, asked: SessionPartition, data: PartitionData) -> None:
+        self.asked = asked
+        self.data = data
+        self.records: LogSlice | None = None
+        self.quiet = False
+        self.urgent = False
+        self.is_held_back = False
+
+
+class PendingFetch:
+    """See the module's text. `reply` is called once, with an answer that has its records."""
+
+    __slots__ = (
+        "_answered",
+        "_bytes",
+        "_context",
+        "_held_back",
+        "_host",
+        "_limited",
+        "_looks",
+        "_lost",
+        "_params",
+        "_queued",
+        "_reply",
+        "_urgent",
+        "deadline",
+        "done",
+    )
+
+    def __init__(
+        self, host: FetchHost, context: FetchContext, params: FetchParams, reply: Callable[[FetchResponse], None]
+    ) -> None:
+        self._host: Final = host
+        self._context: Final = context
+        self._params: Final = params
+        self._reply: Callable[[FetchResponse], None] | None = reply
+        self._looks: list[_Look] = []
+        self._bytes = 0
+        self._limited = 0  # bytes that count against a throttle
+        self._held_back = 0  # partitions that a throttle left without records
+        self._urgent = False
+        self._lost = 0
+        self._queued = False
+        self.done = False
+        self.deadline = 0.0
+
+    # Waiting
+
+    def start(self) -> None:
+        """Answer if there is enough, otherwise wait."""
+        session = self._context.session
+        session.waiter = self
+        if self._params.from_follower and session.fetcher_epoch != self._params.replica_epoch:
+            session.fetcher_epoch = self._params.replica_epoch
+            session.look_at_all()
+        self._look()
+        if self._params.max_wait <= 0 or self._is_enough():
+            self._answer()
+            return
+        self._watch_all()
+        self._host.wait(self, self._params.max_wait)
+
+    def wake(self) -> None:
+        if not self._queued and not self.done:
+            self._queued = True
+            self._host.look_again(self)
+
+    def look_again(self) -> None:
+        """After `wake`: answer if there is enough now."""
+        self._queued = False
+        if self.done:
+            return
+        self._look()
+        if self._is_enough():
+            self._answer()
+        else:
+            self._watch_all()
+
+    def expire(self) -> None:
+        """The wait has timed out: answer with whatever there is."""
+        self._look()
+        self._answer()
+
+    def answer_now(self) -> None:
+        self.expire()
+
+    def _is_enough(self) -> bool:
+        session = self._context.session
+        return self._urgent or self._bytes >= self._params.min_bytes or self._lost == len(session.partitions)
+
+    def _watch_all(self) -> None:
+        """Watch all partitions, including those with too few records, because more may come."""
+        for look in self._looks:
+            partition = look.asked.partition
+            if partition is not None and not look.is_held_back:
+                partition.watch(look.asked, from_follower=self._params.from_follower)
+        self._looks = []  # the next check creates them again
+
+    # Checking
+
+    def _look(self) -> None:
+        """Check the changed partitions, within the size limits."""
+        params = self._params
+        allowed = None if params.quota is None else params.quota()
+        most = params.max_bytes if allowed is None else min(params.max_bytes, allowed)
+        left, first = most, allowed != 0
+        self._looks, self._urgent, self._lost = [], False, 0
+        self._limited = self._held_back = 0
+        for asked in self._context.session.to_look_at():
+            asked.has_changed = False
+            look = _Look(asked, PartitionData(partition_index=asked.index, high_watermark=-1, records=_NOTHING))
+            self._looks.append(look)
+            try:
+                if params.may_read is not None and not params.may_read(asked.topic):
+                    raise WireError(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+                partition = asked.partition
+                if partition is None or partition.error:
+                    asked.partition = None
+                    asked.partition = partition = self._host.find(asked.topic, asked.index)
+                self._look_at(partition, asked, look, min(asked.max_bytes, left), first)
+                if allowed is not None and look.records is not None:
+                    look.records = whole_batches(look.records)
+            except WireError as error:
+                self._refuse(look, error.code)
+            except StorageError as error:
+                self._host.storage_failed(error)
+                self._refuse(look, ErrorCode.KAFKA_STORAGE_ERROR)
+            if look.records is not None:
+                first = False
+                left = max(0, left - look.records.size)
+        self._bytes = most - left if left else sum(look.records.size for look in self._looks if look.records)
+        if allowed is not None and self._bytes >= allowed // 2:
+            self._urgent = True  # the quota may never allow `min_bytes`, and whole batches seldom fill it exactly
+
+    def _refuse(self, look: _Look, error: ErrorCode) -> None:
+        """Errors are reported at once, with one exception.
+
+        A topic that does not exist (yet) is reported only when the fetch is answered anyway.
+        """
+        lost = error in (ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        self._lost += lost
+        partition = look.asked.partition
+        if partition is not None and not self._params.from_follower:
+            partition.statistics.refused_fetches += error != ErrorCode.NOT_LEADER_OR_FOLLOWER
+        look.records = None
+        if not lost:
+            self._urgent = True
+            look.data.aborted_transactions = None
+        if error == ErrorCode.KAFKA_STORAGE_ERROR and self._params.version < _FIRST_VERSION_WITH_STORAGE_ERROR:
+            error = ErrorCode.NOT_LEADER_OR_FOLLOWER
+        look.data.error_code = error
+
+    def _look_at(self, partition: Partition, asked: SessionPartition, look: _Look, max_bytes: int, first: bool) -> None:
+        params, data = self._params, look.data
+        partition.check(asked.current_leader_epoch, leader_only=params.leader_only)
+        if not params.from_follower and params.version >= 11 and partition.leader is not None:
+            preferred = self._host.preferred_replica(partition, params.rack, asked.fetch_offset)
+            if preferred is not None:
+                self._describe(partition, look)
+                data.preferred_read_replica, data.aborted_transactions = preferred, None
+                look.urgent = self._urgent = True
+                return
+        diverging = diverging_epoch(partition.log, asked.last_fetched_epoch, asked.fetch_offset)
+        if diverging is not None:
+            self._describe(partition, look)
+            data.diverging_epoch.epoch, data.diverging_epoch.end_offset = diverging
+            data.aborted_transactions = None
+            look.urgent = self._urgent = True
+            return
+        log, offset = partition.log, asked.fetch_offset
+        if params.from_follower:
+            limit = log.log_end_offset
+        else:
+            limit = partition.last_stable_offset if params.read_committed else partition.high_watermark
+        # After the limit no more records are looked for, but the offset may still be out of the log's range.
+        look.records = log.locate(offset, max_bytes, limit, first)
+        if params.from_follower and asked.named:
+            self._note_follower(partition, asked)
+            if limit < log.log_end_offset:
+                # The follower's position moved the high watermark, and in response a client has written here.
+                limit = log.log_end_offset
+                look.records = log.locate(offset, max_bytes, limit, first)
+        self._describe(partition, look)
+        if params.from_follower and log.log_start_offset > max(asked.log_start_offset, asked.told_log_start_offset):
+            self._urgent = True  # a client may wait until all replicas have deleted records
+        if (throttle := self._limit(partition)) is not None:
+            self._slow_down(asked, look, max_bytes, throttle)
+        look.quiet = offset >= limit or look.is_held_back
+        if offset >= limit:
+            if partition.is_doubtful and not params.from_follower:
+                data.error_code = (
+                    ErrorCode.NOT_LEADER_OR_FOLLOWER
+                )  # reported when the wait times out, so that clients do not retry at once
+            partition.watch(asked, from_follower=params.from_follower)
+
+    def _limit(self, partition: Partition) -> Throttle | None:
+        """The throttle for the records that this follower gets, or None. In-sync replicas are never throttled."""
+        role, replica_id = partition.leader, self._params.replica_id
+        if not self._params.from_follower or role is None or replica_id in role.isr.committed:
+            return None
+        return self._host.throttles.for_sending(partition, replica_id)
+
+    def _slow_down(self, asked: SessionPartition, look: _Look, max_bytes: int, throttle: Throttle) -> None:
+        """Send no more than the throttle allows. If it allows nothing now, check again later."""
+        partition, records = asked.partition, look.records
+        if partition is None or records is None or not records.size:
+            return
+        pause, room = throttle.pause(self._host.clock()), throttle.portion - self._limited
+        if pause > 0 or room <= 0:
+            look.records = None
+            look.is_held_back = True
+            self._host.look_later(asked, later(pause, self._held_back))
+            self._held_back += 1
+            return
+        if records.size > room:
+            log = partition.log
+            look.records = log.locate(asked.fetch_offset, min(max_bytes, room), log.log_end_offset, True)
+        self._limited += 0 if look.records is None else look.records.size
+
+    def _note_follower(self, partition: Partition, asked: SessionPartition) -> None:
+        params = self._params
+        change = partition.follower_fetched(
+            params.replica_id,
+            params.replica_epoch,
+            asked.fetch_offset,
+            asked.log_start_offset,
+            self._host.clock(),
+            leader_epoch=asked.current_leader_epoch,
+        )
+        asked.named = False
+        if change is not None:
+            self._host.change_isr(partition, change)
+
+    def _describe(self, partition: Partition, look: _Look) -> None:
+        data = look.data
+        data.high_watermark = partition.high_watermark
+        data.last_stable_offset = partition.last_stable_offset
+        data.log_start_offset = partition.log.log_start_offset
+        data.aborted_transactions = [] if self._params.read_committed else None
+
+    # Answering
+
+    def _answer(self) -> None:
+        self.done = True
+        context, session = self._context, self._context.session
+        if session.waiter is self:
+            session.waiter = None
+        try:
+            context.check_epoch()
+        except WireError as error:
+            self._finish(FetchResponse(error_code=error.code, session_id=session.id))
+            return
+        response = FetchResponse()
+        reads: list[tuple[PartitionData, LogSlice]] = []
+        answer: FetchResponse.FetchableTopicResponse | None = None
+        last_topic: TopicKey | None = None
+        for look in self._looks:
+            asked, records = look.asked, look.records
+            if records is not None and self._params.read_committed:
+                records = self._with_aborted(look, records)
+            size = 0 if records is None else records.size
+            if size and asked.partition:
+                self._count(asked.partition, size)
+            if records is not None and not self._take(look.data, records):
+                reads.append((look.data, records))
+            if session.tell(
+                asked,
+                look.data,
+                records_size=size,
+                urgent=look.urgent,
+                quiet=look.quiet and not asked.has_changed,
+                incremental=context.is_incremental,
+            ):
+                if answer is None or asked.topic != last_topic:
+                    last_topic = asked.topic
+                    answer = _topic_answer(asked.topic)
+                    response.responses.append(answer)
+                answer.partitions.append(look.data)
+        response.session_id = context.finish(self._host.clock())
+        self._looks = []
+        if reads:
+            self._host.read_then(reads, lambda: self._finish(response))
+        else:
+            self._finish(response)
+
+    def _count(self, partition: Partition, size: int) -> None:
+        """This many bytes of records are sent."""
+        if not self._params.from_follower:
+            counts = partition.statistics
+            counts.fetches += 1
+            counts.bytes_out += size
+            return
+        self._host.statistics.replication_bytes_out += size
+        if (throttle := self._limit(partition)) is not None:
+            throttle.transferred(size, self._host.clock())
+
+    def _with_aborted(self, look: _Look, records: LogSlice) -> LogSlice | None:
+        """Add the aborted transactions whose records the client must skip. If they cannot be read, send no records."""
+        asked, data = look.asked, look.data
+        try:
+            aborted = (
+                [] if asked.partition is None else asked.partition.log.aborted_transactions(asked.fetch_offset, records)
+            )
+        except (CorruptIndex, StorageError) as error:
+            if isinstance(error, StorageError):
+                self._host.storage_failed(error)
+            data.error_code, data.aborted_transactions = ErrorCode.KAFKA_STORAGE_ERROR, None
+            return None
+        data.aborted_transactions = [
+            FetchResponse.AbortedTransaction(producer_id=each.producer_id, first_offset=each.first_offset)
+            for each in aborted
+        ]
+        return records
+
+    def _take(self, data: PartitionData, records: LogSlice) -> bool:
+        """Add the records to the answer if this does not have to wait for the disk. An error here is reported too."""
+        try:
+            if records.size >= _SENDFILE_BYTES and records.fd >= 0:
+                # Sending must not wait for the disk either.
+                if not records.is_cached():
+                    return False
+                data.records = records  # type: ignore[assignment]  # any part can be sent
+                return True
+            data.records = records.try_read()
+            return data.records is not None
+        except StorageError as error:
+            self._host.storage_failed(error)
+            data.error_code = ErrorCode.KAFKA_STORAGE_ERROR
+            data.records = _NOTHING
+            return True
+
+    def _finish(self, response: FetchResponse) -> None:
+        reply, self._reply = self._reply, None
+        if reply is not None:
+            reply(response)
+
+
+def _topic_answer(topic: TopicKey) -> FetchResponse.FetchableTopicResponse:
+    if isinstance(topic, str):
+        return FetchResponse.FetchableTopicResponse(topic=topic)
+    return FetchResponse.FetchableTopicResponse(topic_id=topic)

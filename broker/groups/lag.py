@@ -1,0 +1,149 @@
+"""Shows on `/metrics` how far groups are behind, so that no exporter is needed.
+
+For example, group `billing` has committed 90 in `orders-0`, and consumers may read up to 100: its lag is 10 records. A
+group's coordinator knows the first number, and the partition's leader the second. So this broker asks the leaders of
+all partitions in which its groups have committed offsets. It does so only while the page is being scraped.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping
+from typing import TYPE_CHECKING, Final, TypeAlias, cast
+
+import trio
+
+from barnabas.broker.channels.peer_channels import PeerChannels, PeerUnavailable
+from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
+from barnabas.server.logging import get_logger
+from barnabas.server.monitoring.metrics import that_fit
+
+if TYPE_CHECKING:
+    from barnabas.broker.coordinators.coordinators import Coordinators
+    from barnabas.broker.metadata.cache import MetadataCache
+    from barnabas.replicated.groups.machine import GroupCoordinator
+    from barnabas.server.monitoring.metrics import Metrics
+
+log = get_logger("barnabas.broker.group_lag")
+
+REFRESH_SECONDS: Final = 10.0
+_WATCHED_SECONDS: Final = 120.0
+"""The page counts as watched for this long after a request."""
+_CONSUMER: Final = -1
+_LATEST: Final = -1
+
+_Place: TypeAlias = tuple[str, int]
+"""Topic and partition."""
+_Lags: TypeAlias = Mapping[tuple[str, ...], float]
+"""Records by group and topic."""
+
+
+def lags_of(committed: Iterable[tuple[str, str, int, int]], ends: Mapping[_Place, int]) -> _Lags:
+    """How many records each group still has to read of each topic. Partitions without a known end are left out.
+
+    `committed`: group, topic, partition and offset.
+    """
+    lags: defaultdict[tuple[str, ...], float] = defaultdict(int)
+    for group, topic, partition, offset in committed:
+        end = ends.get((topic, partition))
+        if end is not None:
+            lags[group, topic] += max(end - offset, 0)  # the commit may be newer than the end
+    return dict(lags)
+
+
+def largest(lags: _Lags, count: int) -> _Lags:
+    """The largest lags, at most this many, and fewer if the names of groups and topics are long."""
+    found = heapq.nlargest(count, lags.items(), key=lambda item: item[1])
+    return dict(that_fit(found, count, lambda item: sum(map(len, item[0]))))
+
+
+class GroupLags:
+    """See the module's text."""
+
+    def __init__(
+        self,
+        groups: Coordinators[GroupCoordinator],
+        cache: MetadataCache,
+        peers: PeerChannels,
+        clock: Callable[[], float],
+        most_shown: int,
+    ) -> None:
+        """`most_shown` limits the pairs of group and topic. `clock` returns seconds."""
+        self._groups = groups
+        self._cache = cache
+        self._peers = peers
+        self._clock = clock
+        self._most_shown = most_shown
+        self._shown: _Lags = {}
+        self._left_out = 0
+        self._asked_at = 0.0
+        self._asked = trio.Event()
+
+    def add_to(self, metrics: Metrics) -> None:
+        """Show the lags on the page."""
+        metrics.gauge(
+            "barnabas_group_lag",
+            "Records of a topic that a group has not committed yet, up to 10 s ago; the largest ones",
+            self._read,
+            ("group", "topic"),
+        )
+        metrics.gauge(
+            "barnabas_group_lags_left_out",
+            "Pairs of a group and a topic that the page leaves out, see barnabas.metrics.max.group.lags",
+            lambda: self._left_out,
+        )
+
+    def _read(self) -> _Lags:
+        self._asked_at = self._clock()
+        self._asked.set()
+        return self._shown
+
+    async def run(self) -> None:
+        """Keep the lags up to date while the page is watched."""
+        while True:
+            await self._asked.wait()
+            lags = await self._look()
+            self._shown = largest(lags, self._most_shown)
+            self._left_out = len(lags) - len(self._shown)
+            await trio.sleep(REFRESH_SECONDS)
+            if self._clock() - self._asked_at > _WATCHED_SECONDS:
+                self._shown, self._left_out, self._asked = {}, 0, trio.Event()
+
+    async def _look(self) -> _Lags:
+        committed = list(self._committed())
+        by_leader: defaultdict[int, set[_Place]] = defaultdict(set)
+        topics = self._cache.image.topics
+        for _, name, partition, _ in committed:
+            topic = topics.by_name(name)
+            state = None if topic is None else topic.partitions.get(partition)
+            if state is not None and state.leader >= 0:
+                by_leader[state.leader].add((name, partition))
+        ends: dict[_Place, int] = {}
+        async with trio.open_nursery() as nursery:
+            for leader, places in by_leader.items():
+                nursery.start_soon(self._ask, leader, places, ends)
+        return lags_of(committed, ends)
+
+    def _committed(self) -> Iterable[tuple[str, str, int, int]]:
+        for shard in self._groups.shards():
+            for group, topic, partition, committed in shard.machine.offsets:
+                yield group, topic, partition, committed.value.offset
+
+    async def _ask(self, leader: int, places: Iterable[_Place], ends: dict[_Place, int]) -> None:
+        topics: dict[str, ListOffsetsRequest.ListOffsetsTopic] = {}
+        for name, partition in sorted(places):
+            topic = topics.setdefault(name, ListOffsetsRequest.ListOffsetsTopic(name=name))
+            topic.partitions.append(
+                ListOffsetsRequest.ListOffsetsPartition(partition_index=partition, timestamp=_LATEST)
+            )
+        request = ListOffsetsRequest(replica_id=_CONSUMER, topics=topics.values())
+        try:
+            response = cast(ListOffsetsResponse, await self._peers.request(leader, request))
+        except PeerUnavailable as error:
+            log.debug("lags are not known for some partitions", leader=leader, reason=str(error))
+            return
+        for answered in response.topics:
+            for answer in answered.partitions:
+                if not answer.error_code:
+                    ends[answered.name, answer.partition_index] = answer.offset

@@ -1,0 +1,1 @@
+"""Handlers of the requests about brokers, topics, log directories and clients' metrics."""

@@ -1,0 +1,127 @@
+"""DescribeLogDirs (v1–v5): the log directories with their replicas, and how much room there is (KIP-113, KIP-827).
+
+v3: an error for the whole answer. v4: the size of the file system. v5: whether new replicas are kept out (KIP-1066).
+The additions from `protocol.log_dirs` go to every client whose version has tagged fields.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import TypeAlias
+
+from barnabas.broker.partitions.partition import Partition
+from barnabas.broker.parts import BrokerParts
+from barnabas.broker.replicas.replica_manager import ReplicaManager
+from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.log_dirs import LogDirsAnswer
+from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest
+from barnabas.server.environment import Threads
+from barnabas.server.logging import get_logger
+from barnabas.server.requests.dispatch import Handler, Request
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.log_directory import LogDirectory
+from barnabas.storage.log_dirs.stray_logs import SetAside, set_aside_in
+
+log = get_logger("barnabas.broker.handlers.describe_log_dirs")
+
+Futures: TypeAlias = list[tuple[Partition, LogDirectory, int, int]]
+"""Replicas that are moving into a directory, with the bytes copied and the offsets still to copy."""
+Look: TypeAlias = tuple[tuple[int, int], list[SetAside]]
+"""A directory's free space and the logs that are set aside in it, as a thread found them."""
+
+
+def make_handler(parts: BrokerParts) -> Handler:
+    return DescribeLogDirsHandler(parts.replicas, parts.threads, parts.moves.futures).handle
+
+
+class DescribeLogDirsHandler:
+    """Answers from the replicas and, in a thread, from the disks."""
+
+    def __init__(self, replicas: ReplicaManager, threads: Threads, futures: Callable[[], Futures] = list) -> None:
+        self._replicas = replicas
+        self._threads = threads
+        self._futures = futures
+
+    async def handle(self, request: Request[DescribeLogDirsRequest]) -> None:
+        looks: dict[str, Look] = {}
+        for directory in self._replicas.logs.directories:
+            if directory.offline is None:
+                try:
+                    looks[directory.path] = await self._threads(partial(_look, directory))
+                except StorageError as error:  # perhaps out of descriptors: leave the verdict to real I/O
+                    log.warning("cannot look at a log directory", directory=directory.path, reason=str(error))
+        request.reply(self.answer(request.body, looks))
+
+    def answer(self, body: DescribeLogDirsRequest, looks: dict[str, Look]) -> LogDirsAnswer:
+        """Build the answer. A directory that the thread could not read has an error."""
+        wanted = _wanted(body)
+        return LogDirsAnswer(
+            results=[
+                self._result(directory, looks[directory.path][0], wanted)
+                if directory.offline is None and directory.path in looks
+                else LogDirsAnswer.DescribeLogDirsResult(
+                    error_code=ErrorCode.KAFKA_STORAGE_ERROR, log_dir=directory.path
+                )
+                for directory in self._replicas.logs.directories
+            ],
+            now_ms=self._replicas.wall_clock_ms(),
+            set_aside=[
+                LogDirsAnswer.SetAsideLog(log_dir=path, folder=each.folder, size=each.size)
+                for path, (_, found) in looks.items()
+                for each in found
+            ],
+            almost_full=[path for path, (space, _) in looks.items() if self._replicas.disk_space.is_full(*space)],
+            rooms=[
+                self._replicas.disk_space.copy_room_of(*looks[each.path][0]) if each.path in looks else 0
+                for each in self._replicas.logs.directories
+            ],
+        )
+
+    def _result(
+        self, directory: LogDirectory, space: tuple[int, int], wanted: Callable[[str, int], bool]
+    ) -> LogDirsAnswer.DescribeLogDirsResult:
+        topics: dict[str, list[LogDirsAnswer.DescribeLogDirsPartition]] = {
+            topic: [_described(each) for each in self._in(directory, hosted) if wanted(topic, each.index)]
+            for topic, hosted in self._replicas.by_name.items()
+        }
+        for partition, target, size, lag in self._futures():
+            if target is directory and wanted(partition.topic, partition.index):
+                future = LogDirsAnswer.DescribeLogDirsPartition(
+                    partition_index=partition.index, partition_size=size, offset_lag=lag, is_future_key=True
+                )
+                topics.setdefault(partition.topic, []).append(future)
+        return LogDirsAnswer.DescribeLogDirsResult(
+            log_dir=directory.path,
+            topics=[
+                LogDirsAnswer.DescribeLogDirsTopic(name=topic, partitions=partitions)
+                for topic, partitions in topics.items()
+                if partitions
+            ],
+            total_bytes=space[0],
+            usable_bytes=space[1],
+            is_cordoned=directory.cordoned,
+        )
+
+    def _in(self, directory: LogDirectory, hosted: dict[int, Partition]) -> Iterator[Partition]:
+        logs = self._replicas.logs
+        return (each for each in hosted.values() if not each.error and logs.directory_of(each.log) is directory)
+
+
+def _look(directory: LogDirectory) -> Look:
+    return directory.disk.space(), set_aside_in(directory)
+
+
+def _wanted(body: DescribeLogDirsRequest) -> Callable[[str, int], bool]:
+    if body.topics is None:
+        return lambda topic, partition: True
+    named = {(topic.topic, partition) for topic in body.topics for partition in topic.partitions}
+    return lambda topic, partition: (topic, partition) in named
+
+
+def _described(partition: Partition) -> LogDirsAnswer.DescribeLogDirsPartition:
+    return LogDirsAnswer.DescribeLogDirsPartition(
+        partition_index=partition.index,
+        partition_size=partition.log.size,
+        offset_lag=max(partition.high_watermark - partition.log.log_end_offset, 0),
+    )

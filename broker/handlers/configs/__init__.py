@@ -1,0 +1,1 @@
+"""Handlers of the requests about settings, loggers and quotas."""

@@ -1,0 +1,78 @@
+"""Shared by the handlers of groups: finds the shard of a group, and identifies the client."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from barnabas.broker.parts import BrokerParts
+from barnabas.metadata.features import GROUP_VERSION
+from barnabas.protocol.acls import AclOperation, AclResource
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.replicated.answers import Decision, OnceWaiter, Waiter
+from barnabas.replicated.groups.group import Caller
+
+if TYPE_CHECKING:
+    from barnabas.broker.coordinators.coordinators import Coordinators
+    from barnabas.replicated.groups.machine import GroupCoordinator
+    from barnabas.server.requests.dispatch import Request
+
+    GroupCoordinators: TypeAlias = Coordinators[GroupCoordinator]
+    Decide: TypeAlias = Callable[[GroupCoordinator, float, int], Decision]
+
+
+def consumer_protocol(parts: BrokerParts) -> Callable[[], bool]:
+    """Returns whether the cluster and this node have the protocol of KIP-848."""
+    is_enabled = "consumer" in parts.settings.list("group.coordinator.rebalance.protocols")
+    return lambda: is_enabled and parts.cache.image.features.level(GROUP_VERSION) >= 1
+
+
+def caller_of(request: Request) -> Caller:
+    """The sender of the request. The host is written as in Kafka."""
+    client, host, subject = request.header.client_id or "", f"/{request.host}", request.subject
+    if subject is None:
+        return Caller(client, host, request.version)
+    may = subject.may
+    return Caller(client, host, request.version, lambda topic: may((AclOperation.DESCRIBE, AclResource.TOPIC, topic)))
+
+
+def submit(coordinators: GroupCoordinators, group_id: str, decide: Decide, waiter: Waiter) -> None:
+    """Let the group's coordinator decide. The waiter gets an error if it is not on this broker."""
+    try:
+        shard = coordinators.shard(group_id)
+    except WireError as error:
+        waiter.fail(error)
+    else:
+        shard.submit(decide, waiter)
+
+
+def submit_to_members(coordinators: GroupCoordinators, group_id: str, decide: Decide, waiter: Waiter) -> None:
+    """Like `submit`, for groups with members, which need a name. The group '' can only keep offsets."""
+    if group_id:
+        submit(coordinators, group_id, decide, waiter)
+    else:
+        waiter.fail(WireError(ErrorCode.INVALID_GROUP_ID))
+
+
+class Parts:
+    """The answers to the parts of one request. They may come in any order, and from several shards."""
+
+    __slots__ = ("_answers", "_done", "_missing")
+
+    def __init__(self, count: int, done: Callable[[list[Any]], None]) -> None:
+        """`done` gets all answers in the order of the parts, at once if there are none."""
+        self._answers: list[Any] = [None] * count
+        self._missing = count
+        self._done = done
+        if not count:
+            done([])
+
+    def waiter(self, index: int, failed: Callable[[WireError], Any]) -> Waiter:
+        """The waiter for one part. `failed` makes an answer from an error."""
+        return OnceWaiter(lambda answer: self._put(index, answer), lambda error: self._put(index, failed(error)))
+
+    def _put(self, index: int, answer: Any) -> None:
+        self._answers[index] = answer
+        self._missing -= 1
+        if not self._missing:
+            self._done(self._answers)

@@ -1,0 +1,84 @@
+"""OffsetCommit (v2–v10): stores how far a group has read.
+
+v2 to v4: how long to keep the offset. v6: the leader epoch. v7: static members. v9: members of the consumer group
+protocol, with their epochs. v10: topics by id.
+
+Topics and partitions that do not exist are refused here. The group's coordinator gets the others, if there are any.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from barnabas.broker.handlers.groups.committed_topics import indexes, merged, without_missing
+from barnabas.broker.handlers.groups.group_requests import caller_of, submit
+from barnabas.broker.parts import BrokerParts
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
+from barnabas.replicated.answers import OnceWaiter
+from barnabas.server.requests.dispatch import Handler
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from barnabas.broker.handlers.groups.committed_topics import Topic
+    from barnabas.broker.handlers.groups.group_requests import GroupCoordinators
+    from barnabas.broker.metadata.cache import MetadataCache
+    from barnabas.server.requests.dispatch import Request
+
+_FIRST_VERSION_WITH_IDS: Final = 10
+
+_Answer = OffsetCommitResponse.OffsetCommitResponseTopic
+_AnswerPartition = OffsetCommitResponse.OffsetCommitResponsePartition
+
+
+def make_handler(parts: BrokerParts) -> Handler:
+    return parts.late_requests.noting(OffsetCommitHandler(parts.groups, parts.cache).handle)
+
+
+class OffsetCommitHandler:
+    """See the module's text."""
+
+    def __init__(self, coordinators: GroupCoordinators, cache: MetadataCache) -> None:
+        self._coordinators: Final = coordinators
+        self._cache: Final = cache
+
+    def handle(self, request: Request[OffsetCommitRequest]) -> None:
+        """Answer once the offsets are committed to the log."""
+        body, caller = request.body, caller_of(request)
+        by_id = request.version >= _FIRST_VERSION_WITH_IDS
+        body.topics, missing = without_missing(body.topics, self._cache.image.topics, by_id=by_id)
+        refused = [_failed(*topic) for topic in missing]
+        if not body.topics:
+            request.reply(OffsetCommitResponse(topics=refused))
+            return
+
+        def reply(response: OffsetCommitResponse) -> None:
+            if refused:
+                response.topics = merged(refused, response.topics)
+            request.reply(response)
+
+        def fail(error: WireError) -> None:
+            code = _told(error.code)
+            reply(OffsetCommitResponse(topics=[_failed(topic, indexes(topic), code) for topic in body.topics]))
+
+        waiter = OnceWaiter(reply, fail)
+        submit(
+            self._coordinators,
+            body.group_id,
+            lambda machine, now, now_ms: machine.handle_offset_commit(body, caller, waiter, now, now_ms),
+            waiter,
+        )
+
+
+def _failed(topic: Topic, partitions: Iterable[int], error: ErrorCode) -> _Answer:
+    return _Answer(
+        name=topic.name,
+        topic_id=topic.topic_id,
+        partitions=[_AnswerPartition(partition_index=index, error_code=error) for index in partitions],
+    )
+
+
+def _told(error: ErrorCode) -> ErrorCode:
+    too_large = error in (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE)
+    return ErrorCode.INVALID_COMMIT_OFFSET_SIZE if too_large else error

@@ -1,0 +1,159 @@
+"""Fetch (v4–v18): records for consumers and followers. The offset that a follower asks for shows its progress.
+
+v5: the follower's log start. v7: sessions. v9: leader epochs. v10: the client knows zstd (all clients get it since
+Kafka 4.0). v11: racks, and reading from followers. v12: the last fetched epoch, and diverging epochs. v13: topics by
+id. v15: the follower's broker epoch. v16: the answer names the new leader (KIP-951). v17: the follower's log directory.
+v18: the follower's high watermark. This broker uses neither of the last two.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Final
+
+from barnabas.broker.fetch.delayed_fetch import FetchParams, PendingFetch
+from barnabas.broker.fetch.fetch_session import INITIAL_EPOCH, FetchContext, FetchSessionCache, TopicKey
+from barnabas.broker.metadata.leader_hints import LeaderHints
+from barnabas.broker.parts import BrokerParts
+from barnabas.protocol.acls import AclOperation, AclResource
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
+from barnabas.protocol.types import METADATA_TOPIC_UUID
+from barnabas.server.authorization.needs import asks, name_of
+from barnabas.server.requests.dispatch import Handler, Request
+from barnabas.server.requests.throttling import consumer_quota
+
+if TYPE_CHECKING:
+    from barnabas.broker.replicas.replica_manager import ReplicaManager
+    from barnabas.server.rights import Subject
+
+_FIRST_VERSION_BY_ID: Final = 13
+_FIRST_VERSION_WITH_REPLICA_STATE: Final = 15
+_FIRST_VERSION_WITH_LEADERS: Final = 16
+_FIRST_VERSION_WITH_SESSIONS: Final = 7
+_READ_COMMITTED: Final = 1
+_NO_SESSION_EPOCH: Final = -1
+_WITH_NEW_LEADER: Final = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH)
+
+
+def make_handler(parts: BrokerParts) -> Handler:
+    return FetchHandler(
+        parts.replicas,
+        max_bytes=parts.settings.int("fetch.max.bytes"),
+        metadata_log=parts.metadata_log,
+        quota_of=consumer_quota,
+    ).handle
+
+
+class FetchHandler:
+    """See the module's text."""
+
+    def __init__(
+        self,
+        manager: ReplicaManager,
+        *,
+        max_bytes: int,
+        metadata_log: Callable[[Request[FetchRequest]], bool] = lambda request: False,
+        quota_of: Callable[[Request[FetchRequest]], Callable[[], int | None] | None] = lambda request: None,
+    ) -> None:
+        """`max_bytes` is `fetch.max.bytes`. Only a single first batch can make an answer larger. `metadata_log` gets
+        requests for the metadata log, and returns whether it has answered. `quota_of` is `throttling.consumer_quota`.
+        """
+        self._manager: Final = manager
+        self._metadata_log: Final = metadata_log
+        self._quota_of: Final = quota_of
+        self._max_bytes: Final = max_bytes
+
+    def handle(self, request: Request[FetchRequest]) -> None:
+        """Answer now, when there is enough data, or when the wait times out."""
+        manager, topics = self._manager, request.body.topics
+        if topics and topics[0].topic_id == METADATA_TOPIC_UUID and self._metadata_log(request):
+            return
+        try:
+            context = open_context(manager.sessions, request.body, request.version, manager.clock(), request.subject)
+        except WireError as error:
+            request.reply(FetchResponse(error_code=error.code))
+            return
+        params = read_params(request.body, request.version, self._max_bytes)
+        if request.subject is not None and not params.from_follower:
+            self._check_rights(request, context, params)
+        if not params.from_follower:
+            params.quota = self._quota_of(request)
+        PendingFetch(manager, context, params, lambda response: self._reply(request, params, response)).start()
+
+    def _check_rights(self, request: Request[FetchRequest], context: FetchContext, params: FetchParams) -> None:
+        """Permissions are checked again whenever a topic's records are, because they may be revoked during the wait."""
+        assert request.subject is not None
+        acls = request.subject.rights.image().acls
+        if context.session.acls is not acls:
+            context.session.acls = acls
+            context.session.look_at_all()
+
+        def may_read(key: TopicKey) -> bool:
+            name = key if isinstance(key, str) else name_of(request, key)
+            if name is None:  # the replica of a deleted topic may still be open
+                raise WireError(ErrorCode.UNKNOWN_TOPIC_ID)
+            return asks(request, (AclOperation.READ, AclResource.TOPIC, name))
+
+        params.may_read = may_read
+
+    def _reply(self, request: Request[FetchRequest], params: FetchParams, response: FetchResponse) -> None:
+        hints: LeaderHints | None = None
+        for topic in response.responses:
+            for data in topic.partitions:
+                if data.error_code in _WITH_NEW_LEADER and request.version >= _FIRST_VERSION_WITH_LEADERS:
+                    if hints is None:
+                        hints = LeaderHints(self._manager.metadata, request.connection.listener)
+                    hints.fill(data.current_leader, topic.topic_id, data.partition_index)
+        if hints is not None and not params.from_follower:
+            response.node_endpoints = hints.endpoints(FetchResponse.NodeEndpoint)
+        request.reply(response)
+
+
+def open_context(
+    sessions: FetchSessionCache, body: FetchRequest, version: int, now: float, subject: Subject | None = None
+) -> FetchContext:
+    """The request's session, after the changes in the request. WireError if there is none.
+
+    A client that may read nothing gets no session, because that could evict another client's.
+    """
+    by_id = version >= _FIRST_VERSION_BY_ID
+    has_session, privileged = version >= _FIRST_VERSION_WITH_SESSIONS, _replica_id(body, version) >= 0
+    epoch = body.session_epoch if has_session else _NO_SESSION_EPOCH
+    if epoch == INITIAL_EPOCH and subject is not None and not privileged:
+        epoch = epoch if subject.may_any(AclOperation.READ, AclResource.TOPIC) else _NO_SESSION_EPOCH
+
+    def key(topic: FetchRequest.FetchTopic | FetchRequest.ForgottenTopic) -> TopicKey:
+        return topic.topic_id if by_id else topic.topic
+
+    def wanted() -> Iterator[tuple[TopicKey, list[FetchRequest.FetchPartition]]]:
+        return ((key(topic), topic.partitions) for topic in body.topics)
+
+    return sessions.open(
+        body.session_id if has_session else 0,
+        epoch,
+        wanted(),
+        ((key(topic), topic.partitions) for topic in body.forgotten_topics_data),
+        uses_topic_ids=by_id,
+        privileged=privileged,
+        now=now,
+        owner=None if subject is None else subject.name,
+    )
+
+
+def read_params(body: FetchRequest, version: int, max_bytes: int) -> FetchParams:
+    """The values that concern all partitions. `max_bytes` limits the answer, whatever the request says."""
+    return FetchParams(
+        version=version,
+        max_wait=body.max_wait_ms / 1000,
+        min_bytes=body.min_bytes,
+        max_bytes=min(body.max_bytes, max_bytes),
+        replica_id=_replica_id(body, version),
+        replica_epoch=body.replica_state.replica_epoch if version >= _FIRST_VERSION_WITH_REPLICA_STATE else -1,
+        read_committed=body.isolation_level == _READ_COMMITTED,
+        rack=body.rack_id,
+    )
+
+
+def _replica_id(body: FetchRequest, version: int) -> int:
+    return body.replica_state.replica_id if version >= _FIRST_VERSION_WITH_REPLICA_STATE else body.replica_id

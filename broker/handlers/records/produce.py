@@ -1,0 +1,413 @@
+"""Produce (v3–v13): appends batches, and answers when as many replicas have them as `acks` asks for.
+
+v7: zstd. v8: `record_errors` and messages. v10: the answer names the new leader (KIP-951). v12: transactions as of
+KIP-890. v13: topics by id.
+
+Every batch is appended before the next request is read from the connection, so a producer's batches keep their order.
+Only the answer waits. If a batch is refused with a retriable error, the producer's following batches are refused too
+(`broker/partitions/refused_batches.py`).
+
+The first batches of a transaction in a partition wait until its coordinator knows the partition
+(`broker/transactions/verification.py`). If a topic has schema validation, batches wait until the schema registry has
+answered for their schemas (`broker/produce/schema_validation.py`). Other batches of the same request do not wait for
+them. An answer never has UNKNOWN_SERVER_ERROR, which would make clients write the records twice.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from barnabas.broker.metadata.leader_hints import LeaderHints
+from barnabas.broker.partitions.first_records import LONGEST_HOLD
+from barnabas.broker.partitions.partition import ACKS_ALL
+from barnabas.broker.partitions.refused_batches import RefusedBatches
+from barnabas.broker.parts import BrokerParts
+from barnabas.broker.produce.delayed_produce import PendingProduce
+from barnabas.broker.transactions.verification import Operation, as_produce_error
+from barnabas.metadata.topic_names import INTERNAL_TOPICS
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
+from barnabas.protocol.record_batch import PRODUCER_OFFSET, RecordBatch, looks_transactional
+from barnabas.server.logging import get_logger
+from barnabas.server.requests.dispatch import Handler, Request
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.log.validator import RejectedRecords, only_batch, validate_batch
+
+if TYPE_CHECKING:
+    from barnabas.broker.fetch.fetch_session import PartitionKey, TopicKey
+    from barnabas.broker.partitions.leader import LeaderRole
+    from barnabas.broker.partitions.partition import Partition
+    from barnabas.broker.produce.schema_validation import SchemaChecks
+    from barnabas.broker.replicas.replica_manager import ReplicaManager
+    from barnabas.broker.transactions.verification import TransactionVerification
+
+log = get_logger("barnabas.broker.handlers.produce")
+
+Answer = ProduceResponse.PartitionProduceResponse
+Appended = list[tuple["Partition", int, Answer]]
+"""The partition, the offset after the batch, and the answer."""
+
+_FIRST_VERSION_BY_ID: Final = 13
+_FIRST_VERSION_WITH_LEADERS: Final = 10
+_FIRST_VERSION_WITH_ABORTABLE: Final = 11
+_FIRST_VERSION_THAT_ADDS: Final = 12
+_PRODUCER_BYTES: Final = 10
+"""Producer id and epoch."""
+_ADMIN_CLIENT_ID: Final = "__admin_client"
+_LEGAL_ACKS: Final = (0, 1, ACKS_ALL)
+
+
+class _Parts:
+    """The parts of one produce: those that were appended, and the number that are not finished."""
+
+    __slots__ = ("appended", "open", "request", "response")
+
+    def __init__(self, request: Request[ProduceRequest], response: ProduceResponse) -> None:
+        self.request: Final = request
+        self.response: Final = response
+        self.appended: Final[Appended] = []
+        self.open = 1
+        """One for the request itself, and one for each part that is being verified."""
+
+
+def make_handler(parts: BrokerParts) -> Handler:
+    return ProduceHandler(parts.replicas, parts.transactions.verification, parts.schema_checks).handle
+
+
+class ProduceHandler:
+    """See the module's text."""
+
+    def __init__(
+        self,
+        manager: ReplicaManager,
+        verification: TransactionVerification | None = None,
+        schemas: SchemaChecks | None = None,
+    ) -> None:
+        """Without `verification` there are no transactions, and transactional batches are refused. Without `schemas`
+        there is no schema registry, and topics with schema validation take no records.
+        """
+        self._manager: Final = manager
+        self._verification: Final = verification
+        self._schemas: Final = schemas
+        self._refused: Final = RefusedBatches()
+
+    def handle(self, request: Request[ProduceRequest]) -> None:
+        """Append the batches of the request. The reply may come later."""
+        body, version = request.body, request.version
+        response = ProduceResponse()
+        refusal = _refusal(body)
+        if refusal:
+            _refuse_all(body, version, response, refusal)
+            self._reply(request, response)
+            return
+        for unknown in request.unknown_topics:
+            for data in unknown.partition_data:
+                self._expect_again((unknown.topic_id, data.index), data.records, ErrorCode.UNKNOWN_TOPIC_ID)
+        parts = _Parts(request, response)
+        for topic, key, batches in _by_topic(body, version):
+            answers = ProduceResponse.TopicProduceResponse(name=topic.name, topic_id=topic.topic_id)
+            response.responses.append(answers)
+            for index, records in batches.items():
+                answer = Answer(index=index, base_offset=-1)
+                answers.partition_responses.append(answer)
+                self._append(parts, key, records, answer)
+        self._one_is_through(parts)
+
+    def _append(
+        self,
+        parts: _Parts,
+        topic: TopicKey,
+        records: memoryview | None,
+        answer: Answer,
+        *,
+        is_valid: bool = False,
+    ) -> None:
+        """Append one partition's batch, have it verified first, or put the error into its answer. `is_valid`: it has
+        already passed the schema checks.
+        """
+        manager, request = self._manager, parts.request
+        acks = request.body.acks
+        place = (topic, answer.index)
+        started: Partition | None = None
+        try:
+            partition = self._find(topic, answer.index)
+            if records is None:
+                raise WireError(ErrorCode.INVALID_REQUEST, "A partition without records")
+            batch = only_batch(records, version=request.version)
+            if acks not in _LEGAL_ACKS:
+                raise WireError(ErrorCode.INVALID_REQUIRED_ACKS)
+            if partition is None:
+                raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+            if partition.topic in INTERNAL_TOPICS and request.header.client_id != _ADMIN_CLIENT_ID:
+                raise WireError(ErrorCode.INVALID_TOPIC_EXCEPTION)
+            started = partition
+            role = partition.check_append(acks)
+            now_ms = manager.wall_clock_ms()
+            if not is_valid:
+                batch = validate_batch(batch, config=partition.rules, now_ms=now_ms)
+                if partition.rules.schemas and self._waits_for_schemas(parts, place, partition, batch, answer):
+                    return
+            if self._refused.precede(place, batch) and partition.log.producers.leaves_gap(batch):
+                self._refused.add_behind(place, batch)
+                _refuse(answer, _BEHIND, None)
+                return
+            if batch.is_transactional:
+                started = None
+                if not self._is_verified(partition, batch, request.version):
+                    self._verify(parts, place, partition, batch, answer)
+                    return
+                started = partition
+            self._write(parts, partition, role, batch, answer, now_ms)
+        except WireError as error:
+            _refuse(answer, error, started)
+            self._expect_again(place, records, error.code)
+        except StorageError as error:
+            manager.storage_failed(error)
+            answer.error_code = ErrorCode.KAFKA_STORAGE_ERROR
+
+    def _write(
+        self, parts: _Parts, partition: Partition, role: LeaderRole, batch: RecordBatch, answer: Answer, now_ms: int
+    ) -> None:
+        manager = self._manager
+        manager.disk_space.check(partition.log.disk, batch.size, by_client=True)
+        result = partition.append(role, batch, manager.clock(), now_ms)
+        answer.base_offset = result.first_offset
+        answer.log_append_time_ms = result.log_append_time_ms
+        answer.log_start_offset = partition.log.log_start_offset
+        parts.appended.append((partition, result.last_offset + 1, answer))
+        if not result.duplicate:
+            counts = partition.statistics
+            counts.produces += 1
+            counts.bytes_in += result.size
+            counts.records_in += batch.records_count
+            manager.flusher.appended(partition, now_ms)
+
+    def _expect_again(self, place: PartitionKey, records: memoryview | None, error: ErrorCode) -> None:
+        """If the error is retriable, the producer will send the refused batch again."""
+        if error.retriable and records is not None:
+            with suppress(WireError):
+                batch = only_batch(records)
+                if batch.has_producer_id:
+                    self._refused.add(place, batch)
+
+    def _waits_for_schemas(
+        self, parts: _Parts, place: PartitionKey, partition: Partition, batch: RecordBatch, answer: Answer
+    ) -> bool:
+        """Whether the batch is appended later, when the registry has answered for its schemas."""
+
+        def asked(error: WireError | None) -> None:
+            if error is None:
+                self._append(parts, place[0], batch.view, answer, is_valid=True)
+            else:
+                _refuse(answer, error, partition)
+                self._expect_again(place, batch.view, error.code)
+            self._one_is_through(parts)
+
+        if self._schemas is None:
+            text = (
+                f"{partition.topic} has schema validation, but confluent.schema.registry.url is not set for this broker"
+            )
+            raise WireError(ErrorCode.INVALID_CONFIG, text)
+        lane = (place, id(parts.request.connection))
+        waits = not self._schemas.pass_or_wait(lane, partition.topic, partition.rules, batch, asked)
+        parts.open += waits
+        return waits
+
+    # Transactions
+
+    def _is_verified(self, partition: Partition, batch: RecordBatch, version: int) -> bool:
+        if self._verification is None:
+            raise _no_transaction(version)
+        return not self._verification.is_needed(
+            partition, batch.producer_id, batch.producer_epoch, operation_of(version)
+        )
+
+    def _verify(
+        self, parts: _Parts, place: PartitionKey, partition: Partition, batch: RecordBatch, answer: Answer
+    ) -> None:
+        """Write the batch once its transaction's coordinator knows the partition."""
+        request = parts.request
+        parts.open += 1
+
+        def verified(error: ErrorCode) -> None:
+            try:
+                if error:
+                    raise as_produce_error(error, operation_of(request.version))
+                role = partition.check_append(request.body.acks)
+                self._write(parts, partition, role, batch, answer, self._manager.wall_clock_ms())
+            except WireError as refusal:
+                _refuse(answer, refusal, None if error else partition)
+                self._expect_again(place, batch.view, refusal.code)
+            except StorageError as failure:
+                self._manager.storage_failed(failure)
+                answer.error_code = ErrorCode.KAFKA_STORAGE_ERROR
+            self._one_is_through(parts)
+
+        assert self._verification is not None
+        self._verification.verify(
+            partition,
+            request.body.transactional_id or "",
+            batch.producer_id,
+            batch.producer_epoch,
+            operation_of(request.version),
+            verified,
+            sequence=batch.base_sequence,
+        )
+
+    def _one_is_through(self, parts: _Parts) -> None:
+        parts.open -= 1
+        if not parts.open:
+            self._reply_when_acknowledged(parts.request, parts.response, parts.appended)
+
+    # Answering
+
+    def _find(self, topic: TopicKey, index: int) -> Partition | None:
+        """The replica on this broker. None if only other brokers have the partition. The caller reports that only if it
+        finds no worse error.
+        """
+        try:
+            return self._manager.find(topic, index)
+        except WireError as error:
+            if error.code != ErrorCode.NOT_LEADER_OR_FOLLOWER:
+                raise
+            return None
+
+    def _reply_when_acknowledged(
+        self, request: Request[ProduceRequest], response: ProduceResponse, appended: Appended
+    ) -> None:
+        acks = request.body.acks
+        waiting: Appended = []
+        if acks:
+            for partition, offset, answer in appended:
+                if not partition.acknowledges(offset, acks):
+                    waiting.append((partition, offset, answer))
+                elif acks == ACKS_ALL:
+                    answer.error_code = partition.error_after_append()
+        if not waiting:
+            self._reply(request, response)
+            return
+        pending = PendingProduce(partial(self._reply, request, response))
+        parts = [(partition, pending.await_offset(offset, answer)) for partition, offset, answer in waiting]
+        for partition, part in parts:
+            partition.await_acknowledgement(part, acks)
+        if not pending.done:
+            # The wait after a partition's first record must not end in a timeout, or the producer would send it again.
+            shortest = 2 * LONGEST_HOLD if any(partition.holds_acknowledgements for partition, _ in parts) else 0
+            self._manager.wait_for_acknowledgement(pending, max(request.body.timeout_ms / 1000, shortest))
+
+    def _reply(self, request: Request[ProduceRequest], response: ProduceResponse) -> None:
+        """Send the answer. With acks=0 there is none, but after an error the connection closes, so that the producer
+        notices.
+        """
+        if request.body.acks == 0:
+            errors = [
+                f"{topic.name or topic.topic_id.hex()}-{answer.index}: {ErrorCode.of(answer.error_code).name}"
+                for topic in response.responses
+                for answer in topic.partition_responses
+                if answer.error_code
+            ]
+            if errors:
+                request.close(f"a produce with acks=0 failed: {', '.join(errors[:10])}")
+            else:
+                request.reply(None)
+            return
+        if request.version >= _FIRST_VERSION_WITH_LEADERS:
+            self._name_leaders(request, response)
+        request.reply(response)
+
+    def _name_leaders(self, request: Request[ProduceRequest], response: ProduceResponse) -> None:
+        hints: LeaderHints | None = None
+        for topic in response.responses:
+            for answer in topic.partition_responses:
+                if answer.error_code == ErrorCode.NOT_LEADER_OR_FOLLOWER:
+                    if hints is None:
+                        hints = LeaderHints(self._manager.metadata, request.connection.listener)
+                    key = topic.topic_id if request.version >= _FIRST_VERSION_BY_ID else topic.name
+                    hints.fill(answer.current_leader, key, answer.index)
+        if hints is not None:
+            response.node_endpoints = hints.endpoints(ProduceResponse.NodeEndpoint)
+
+
+_BEHIND: Final = WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "The batch before this one was refused")
+
+
+def _refuse(answer: Answer, error: WireError, partition: Partition | None) -> None:
+    """The answer to a batch that was not appended. `partition` is None if its log was not examined."""
+    answer.error_code = error.code
+    answer.error_message = error.message
+    if partition is not None:
+        partition.statistics.refused_produces += error.code != ErrorCode.NOT_LEADER_OR_FOLLOWER
+        if not partition.error and error.code not in _WITHOUT_LOG_START:
+            answer.log_start_offset = partition.log.log_start_offset
+    if isinstance(error, RejectedRecords):
+        answer.record_errors = [
+            ProduceResponse.BatchIndexAndErrorMessage(
+                batch_index=record.batch_index, batch_index_error_message=record.message
+            )
+            for record in error.record_errors
+        ]
+
+
+_WITHOUT_LOG_START: Final = frozenset(
+    {
+        ErrorCode.NOT_LEADER_OR_FOLLOWER,
+        ErrorCode.MESSAGE_TOO_LARGE,
+        ErrorCode.RECORD_LIST_TOO_LARGE,
+        ErrorCode.CORRUPT_MESSAGE,
+        ErrorCode.KAFKA_STORAGE_ERROR,
+    }
+)
+
+
+def _by_topic(
+    body: ProduceRequest, version: int
+) -> list[tuple[ProduceRequest.TopicProduceData, TopicKey, dict[int, memoryview | None]]]:
+    """The batches of each topic by partition. If a partition is named twice, the last one counts, as in Kafka.
+
+    They are removed from the request, so that its frame can be freed while the answer waits.
+    """
+    topics: dict[TopicKey, tuple[ProduceRequest.TopicProduceData, TopicKey, dict[int, memoryview | None]]] = {}
+    for topic in body.topic_data:
+        key: TopicKey = topic.topic_id if version >= _FIRST_VERSION_BY_ID else topic.name
+        batches = topics.setdefault(key, (topic, key, {}))[2]
+        for data in topic.partition_data:
+            batches[data.index] = data.records
+            data.records = None
+    return list(topics.values())
+
+
+def _refuse_all(body: ProduceRequest, version: int, response: ProduceResponse, error: ErrorCode) -> None:
+    for topic, _, batches in _by_topic(body, version):
+        answers = [Answer(index=index, error_code=error, error_message=error.text, base_offset=-1) for index in batches]
+        response.responses.append(
+            ProduceResponse.TopicProduceResponse(name=topic.name, topic_id=topic.topic_id, partition_responses=answers)
+        )
+
+
+def operation_of(version: int) -> Operation:
+    """The operation that this version of Produce needs for a transaction that the partition does not know."""
+    if version >= _FIRST_VERSION_THAT_ADDS:
+        return Operation.ADD
+    return Operation.VERIFY_ABORTABLE if version >= _FIRST_VERSION_WITH_ABORTABLE else Operation.VERIFY
+
+
+def _refusal(body: ProduceRequest) -> ErrorCode:
+    """The error for the request as a whole, or NONE."""
+    transactional_id = body.transactional_id
+    producers: set[bytes] = set()
+    for topic in body.topic_data:
+        for data in topic.partition_data:
+            records = data.records
+            if records is not None and looks_transactional(records):
+                if transactional_id is None:
+                    return ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+                producers.add(bytes(records[PRODUCER_OFFSET : PRODUCER_OFFSET + _PRODUCER_BYTES]))
+    return ErrorCode.INVALID_PRODUCER_ID_MAPPING if len(producers) > 1 else ErrorCode.NONE
+
+
+def _no_transaction(version: int) -> WireError:
+    """No transaction has this partition. Clients since KIP-890 are told to abort their transaction."""
+    code = ErrorCode.TRANSACTION_ABORTABLE if version >= _FIRST_VERSION_WITH_ABORTABLE else ErrorCode.INVALID_TXN_STATE
+    return WireError(code, "The partition was not added to the transaction")

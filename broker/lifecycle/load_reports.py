@@ -1,0 +1,109 @@
+"""Reports the size and traffic of the partitions that this broker leads to the controller, for the balancer.
+
+`protocol/broker_load.py` says how a report comes in parts. A partition's rate is computed from the growth of its log
+since the previous measurement. When the controller first asks there is no previous measurement, so the report comes
+with the next heartbeat.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from itertools import groupby
+from typing import TYPE_CHECKING, Final
+
+from barnabas.protocol.broker_load import Heartbeat
+from barnabas.storage.disk.disk import StorageError
+
+if TYPE_CHECKING:
+    from barnabas.broker.partitions.partition import Partition
+    from barnabas.metadata.topics import PartitionKey
+    from barnabas.storage.disk.log_directory import LogDirectory
+
+MOST_IN_A_PART: Final = 1000
+_SHORTEST_LOOK: Final = 0.001
+
+_Load = tuple[bytes, Heartbeat.PartitionLoad]
+"""A topic's id, and the load of one of its partitions."""
+
+
+class LoadReports:
+    """See the module. Times are in seconds."""
+
+    def __init__(
+        self,
+        partitions: Iterable[Partition],
+        directories: Callable[[], Iterable[LogDirectory]],
+        clock: Callable[[], float],
+        most: int = MOST_IN_A_PART,
+    ) -> None:
+        """`partitions` are all replicas, topic by topic, and `directories` the log directories that work. `most` limits
+        the partitions in one part.
+        """
+        self._partitions = partitions
+        self._directories = directories
+        self._clock = clock
+        self._most = most
+        self._looked_at: float | None = None
+        self._ends: dict[PartitionKey, int] = {}
+        """The log end offsets of the in-sync replicas at the last measurement."""
+        self._report: list[_Load] = []
+        self._capacity = 0
+
+    def part(self, start: int) -> Heartbeat.LoadPart | None:
+        """The part that begins with this partition. None if there is no report yet."""
+        if start == 0 and not self._look():
+            return None
+        part = self._report[start : start + self._most]
+        return Heartbeat.LoadPart(
+            start=start,
+            total=len(self._report),
+            capacity=self._capacity,
+            topics=[
+                Heartbeat.TopicLoad(topic_id=topic_id, partitions=[load for _, load in loads])
+                for topic_id, loads in groupby(part, lambda load: load[0])
+            ],
+        )
+
+    def _look(self) -> bool:
+        """Measure the logs, and make a new report if there was an earlier measurement."""
+        now, before, ends = self._clock(), self._looked_at, self._ends
+        in_sync = [
+            partition
+            for partition in self._partitions
+            if not partition.error and (partition.leader or partition.broker_id in partition.follower.isr)
+        ]
+        self._looked_at, self._ends = now, {partition.key: partition.log.log_end_offset for partition in in_sync}
+        if before is None:
+            return False
+        seconds = max(now - before, _SHORTEST_LOOK)
+        self._report = [
+            (
+                partition.topic_id,
+                Heartbeat.PartitionLoad(
+                    partition_index=partition.index,
+                    size=partition.log.size,
+                    rate=int(_written(partition, ends.get(partition.key)) / seconds),
+                ),
+            )
+            for partition in in_sync
+            if partition.leader
+        ]
+        self._capacity = sum(map(_size, self._directories()))
+        return True
+
+
+def _written(partition: Partition, end: int | None) -> float:
+    """Estimate the bytes written since the log ended at `end`, from the average size of its records."""
+    log = partition.log
+    kept = log.log_end_offset - log.log_start_offset
+    if end is None or not kept:
+        return 0.0
+    return max(log.log_end_offset - end, 0) * log.size / kept
+
+
+def _size(directory: LogDirectory) -> int:
+    """The size of the directory's file system. 0 if the disk fails: the next write will find the error."""
+    with suppress(StorageError):
+        return directory.disk.space()[0]
+    return 0

@@ -1,0 +1,237 @@
+"""Opens logs, several at a time and with progress: all at startup, or those of a directory that works again."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Final, TypeVar
+
+import trio
+
+from barnabas.broker.logs.deletion import Removals
+from barnabas.protocol.types import ZERO_UUID
+from barnabas.server.environment import Threads, in_thread
+from barnabas.server.logging import get_logger
+from barnabas.storage.config import LogConfig
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.folder_names import DELETED, STRAY
+from barnabas.storage.disk.log_directory import LogDirectory
+from barnabas.storage.log.deferred import Removal
+from barnabas.storage.log.partition_log import PartitionLog
+from barnabas.storage.log_dirs.loading import LogLoad, Unclaimed
+from barnabas.storage.log_dirs.log_manager import LogManager
+from barnabas.storage.log_dirs.stray_logs import set_aside_in
+
+log = get_logger("barnabas.broker.log_loading")
+
+T = TypeVar("T")
+
+_NAMED: Final = 5
+"""The most folders that one log line names."""
+_RETRY_SECONDS: Final = 0.5
+
+
+@dataclass(slots=True)
+class LoadProgress:
+    """The number of logs to open, and of those that are open. None until it is known."""
+
+    total: int | None = None
+    loaded: int = 0
+
+    @property
+    def done(self) -> bool:
+        return self.loaded == self.total
+
+
+class LogLoader:
+    """Opens the logs in the log directories. After a crash, recovery reads the records that may not be durable.
+
+    A log that the metadata does not assign to this broker stays closed. It is deleted only if the metadata log says
+    that its topic was deleted or its replica was moved away. Otherwise the controllers may have been formatted again or
+    restored, and the log may be the last copy.
+    """
+
+    def __init__(
+        self,
+        logs: LogManager,
+        log_config: Callable[[str], LogConfig],
+        wanted: Callable[[str, int], bytes | None],
+        given_up: Callable[[str, int, bytes], bool],
+        failed: Callable[[LogDirectory, StorageError], None],
+        *,
+        place_of: Callable[[str, int], bytes | None],
+        threads: Threads = in_thread,
+        threads_per_directory: int,
+    ) -> None:
+        """`wanted` returns the topic's id if the metadata assigns the partition to this broker, and otherwise None.
+        `place_of` returns the id of the log directory that the metadata names for the log.
+
+        `given_up` returns whether the metadata log says that this replica should be deleted. `failed` is called for
+        each directory whose disk fails, before the directory is taken offline.
+        """
+        self.progress: Final = LoadProgress()
+        self._logs = logs
+        self._log_config = log_config
+        self._wanted = wanted
+        self._given_up = given_up
+        self._failed = failed
+        self._threads = threads
+        self._threads_per_directory = threads_per_directory
+        self._place_of = place_of
+
+    async def load(self, now_ms: int) -> None:
+        """Open all logs. WrongDirectory if a partition is in two directories, and nothing shows which log is newer."""
+        loads = self._logs.plan_loading(self._log_config, now_ms, self._failed, self._place_of)
+        self.progress.total = len(loads)
+        await self._load_all(loads)
+        await self._take_back(now_ms, self._logs.directories)
+        for directory in self._logs.online:
+            await self._tell_what_is_set_aside(directory)
+
+    async def load_returned(self, directory: LogDirectory, directories: Sequence[LogDirectory], now_ms: int) -> None:
+        """Open the logs in a directory that works again. `directories`: all directories, including this one."""
+        try:
+            folders = await self._patiently(directory.partition_folders, directory.path)
+        except StorageError as error:
+            self._failed(directory, error)
+            return
+        loads = self._logs.plan_return(directory, folders, self._log_config, now_ms)
+        self.progress.total = len(loads)
+        await self._load_all(loads)
+        await self._take_back(now_ms, directories)
+        if directory.offline is None:
+            await self._tell_what_is_set_aside(directory)
+
+    async def _load_all(self, loads: list[LogLoad]) -> None:
+        by_directory: dict[str, list[LogLoad]] = {}
+        for load in loads:
+            by_directory.setdefault(load.directory.path, []).append(load)
+        async with trio.open_nursery() as nursery:
+            for mine in by_directory.values():
+                for part in _dealt(mine, self._threads_per_directory):
+                    nursery.start_soon(self._load_some, part)
+
+    async def _load_some(self, loads: list[LogLoad]) -> None:
+        for load in loads:
+            if load.directory.offline is None:
+                try:
+                    wanted = None if self._newer(load) else self._wanted(load.topic, load.partition)
+                    found = await self._patiently(partial(load.run_if, wanted), load.folder)
+                    if load.directory.offline is None:
+                        await self._take(load, found)
+                    elif isinstance(found, PartitionLog):  # another log has taken the disk offline meanwhile
+                        found.abandon()
+                except StorageError as error:
+                    self._failed(load.directory, error)
+            self.progress.loaded += 1
+
+    async def _patiently(self, look: Callable[[], T], what: str) -> T:
+        """Open a log. If too many files are open, close those of other logs first, which reopen them when needed."""
+        while True:
+            try:
+                return await self._threads(look)
+            except StorageError as error:
+                if not error.is_shortage:
+                    raise
+                log.error("log cannot be opened yet", what=what, reason=str(error))
+            with suppress(StorageError):
+                self._logs.release_idle()
+            await trio.sleep(_RETRY_SECONDS)
+
+    def _newer(self, load: LogLoad) -> PartitionLog | None:
+        """The log that this broker has in another directory by now. Only a directory that works again can have an
+        older one.
+        """
+        return None if load.directory in self._logs.directories else self._logs.get(load.topic, load.partition)
+
+    async def _take(self, load: LogLoad, found: PartitionLog | Unclaimed) -> None:
+        newer = self._newer(load)
+        has_moved = newer is not None and newer.topic_id == found.topic_id != ZERO_UUID
+        if has_moved or self._given_up(load.topic, load.partition, found.topic_id):
+            log.info(
+                "removing the log of a replica that the cluster has removed", topic=load.topic, partition=load.partition
+            )
+            await self._take_out(load, found, DELETED)
+        elif isinstance(found, PartitionLog):
+            for note in found.recovery_notes:
+                log.warning("log repaired", topic=load.topic, partition=load.partition, what=note)
+            self._logs.add(load, found)
+        elif found.is_log:
+            await self._take_out(load, found, STRAY)
+        else:
+            self._logs.leave(load)
+
+    async def _take_out(self, load: LogLoad, found: PartitionLog | Unclaimed, mark: str) -> None:
+        self._logs.leave(load)
+        if isinstance(found, PartitionLog):
+            found.abandon()
+        await self._patiently(partial(load.directory.mark, load.folder, found.topic_id, mark), load.folder)
+
+    async def _take_back(self, now_ms: int, directories: Sequence[LogDirectory]) -> None:
+        loads: list[LogLoad] = []
+        try:
+            find = partial(self._logs.find_wanted_again, self._wanted, directories)
+            for directory, name, folder in await self._patiently(find, "logs that were set aside"):
+                log.warning("taking back a log that was set aside", directory=directory.path, folder=name)
+                loads.append(self._logs.take_back(directory, name, folder, self._log_config, now_ms))
+        except StorageError as error:
+            self._fail(error, directories)
+        self.progress.total = (self.progress.total or 0) + len(loads)
+        await self._load_all(loads)
+
+    async def _tell_what_is_set_aside(self, directory: LogDirectory) -> None:
+        try:
+            found = await self._threads(partial(set_aside_in, directory))
+        except StorageError as error:
+            self._failed(directory, error)
+            return
+        if found:
+            log.warning(
+                "logs are set aside",
+                directory=directory.path,
+                folders=len(found),
+                bytes=sum(each.size for each in found),
+                first=[each.folder for each in found[:_NAMED]],
+                why="the cluster's metadata does not assign them to this broker",
+                advice="if the metadata is wrong, restore it and restart this broker, which takes the logs back; "
+                "else delete the folders once nobody needs their records",
+            )
+
+    def _fail(self, error: StorageError, directories: Sequence[LogDirectory] = ()) -> None:
+        for directory in directories or self._logs.directories:
+            if directory.path == error.directory:
+                self._failed(directory, error)
+
+    def remove_leftovers(self, removals: Removals) -> None:
+        """Set aside the logs that were no longer needed when loading ended, and delete those that are marked for
+        deletion.
+
+        Call this just before the newest image is applied.
+        """
+        for removal in [*self._logs.unfinished_removals(), *self.remove_unwanted()]:
+            removals.add(removal)
+
+    def remove_unwanted(self) -> list[Removal]:
+        """Set aside the open logs that are not needed, or mark them for deletion. Returns the removals."""
+        removals: list[Removal] = []
+        for unwanted in [each for each in self._logs if not self._is_wanted(each)]:
+            try:
+                if self._given_up(unwanted.topic, unwanted.partition, unwanted.topic_id):
+                    removals.append(self._logs.delete(unwanted))
+                else:
+                    folder = self._logs.set_aside(unwanted)
+                    log.warning("log set aside", topic=unwanted.topic, partition=unwanted.partition, folder=folder)
+            except StorageError as error:
+                self._fail(error)
+        return removals
+
+    def _is_wanted(self, opened: PartitionLog) -> bool:
+        wanted = self._wanted(opened.topic, opened.partition)
+        return wanted is not None and opened.topic_id in (ZERO_UUID, wanted)
+
+
+def _dealt(loads: list[LogLoad], hands: int) -> list[list[LogLoad]]:
+    """Split the loads into this many parts of similar size. No part is empty."""
+    return [loads[start::hands] for start in range(min(hands, len(loads)))]

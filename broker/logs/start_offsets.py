@@ -1,0 +1,129 @@
+"""Moves the starts of logs forward. A new start takes effect once it is on disk.
+
+So the start of a log never goes back, even after a crash. A leader answers DeleteRecords only when the new start is
+durable, and a follower reports only a durable start to its leader. If more starts move while the disk is writing, they
+share the next write.
+
+DeleteRecords also waits here for the other replicas (`await_followers`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final
+
+from barnabas.storage.disk.disk import StorageError
+
+if TYPE_CHECKING:
+    from barnabas.broker.background import Background
+    from barnabas.broker.partitions.partition import Partition
+    from barnabas.broker.produce.delayed_produce import AwaitedOffset
+    from barnabas.storage.log_dirs.log_manager import LogManager
+
+_RETRY_SECONDS: Final = 0.5
+
+
+class LogStarts:
+    """See the module's text. `failed` is called if a disk fails. `call_later` takes seconds and a function. `moved`
+    is called when a log has a new start.
+    """
+
+    def __init__(
+        self,
+        logs: LogManager,
+        background: Background,
+        wall_clock_ms: Callable[[], int],
+        failed: Callable[[StorageError], None],
+        call_later: Callable[[float, Callable[[], None]], None],
+        moved: Callable[[Partition], None],
+    ) -> None:
+        self._logs = logs
+        self._background = background
+        self._wall_clock_ms = wall_clock_ms
+        self._failed = failed
+        self._call_later = call_later
+        self._moved = moved
+        self._wanted: dict[Partition, int] = {}
+        self._waiting: list[tuple[Partition, int, Callable[[], None]]] = []
+        self._writing = False
+        self._awaited: set[Partition] = set()
+
+    def move_to(self, partition: Partition, offset: int, then: Callable[[], None] = lambda: None) -> None:
+        """Let the log start at `offset`, unless it already starts later. `then` is called once this is durable and in
+        effect, or the replica is closed.
+        """
+        log = partition.log
+        if partition.error or offset <= log.log_start_offset:
+            then()
+            return
+        try:
+            if offset == log.log_end_offset:
+                log.roll(self._wall_clock_ms())  # otherwise the last segment would still use its disk space
+        except StorageError as error:
+            self._failed(error)
+        self._waiting.append((partition, offset, then))
+        self._wanted[partition] = max(offset, self._wanted.get(partition, 0))
+        self._write()
+
+    def _write(self) -> None:
+        if self._writing:
+            return
+        moves = {partition: offset for partition, offset in self._wanted.items() if not partition.error}
+        self._wanted = {}
+        if not moves:
+            self._tell()
+            return
+        for partition, offset in moves.items():
+            self._logs.decide_start(partition.log, offset)
+        checkpoint = self._logs.prepare_start_checkpoint(partition.log for partition in moves)
+        failures: list[StorageError] = []
+        self._writing = True
+
+        def done() -> None:
+            self._writing = False
+            for failure in failures:
+                self._failed(failure)
+            self._written(moves, is_short=bool(failures))
+
+        self._background.in_thread(lambda: failures.extend(checkpoint.run()), done, self._failed)
+
+    def _written(self, moves: dict[Partition, int], *, is_short: bool) -> None:
+        for partition, offset in moves.items():
+            if partition.error or offset > partition.log.log_end_offset:
+                continue  # closed, or truncated to an earlier offset by a leader that lacked these records
+            if self._logs.is_start_durable(partition.log, offset):
+                try:
+                    partition.advance_log_start(offset)
+                except StorageError as error:
+                    self._failed(error)
+                else:
+                    self._moved(partition)
+            else:  # another log of the directory was truncated meanwhile, or too many files were open
+                self._wanted[partition] = max(offset, self._wanted.get(partition, 0))
+        self._tell()
+        if self._wanted:
+            if is_short:
+                self._call_later(_RETRY_SECONDS, self._write)
+            else:
+                self._write()
+
+    def _tell(self) -> None:
+        waiting, self._waiting = self._waiting, []
+        for partition, offset, then in waiting:
+            if partition in self._wanted and partition.log.log_start_offset < offset:
+                self._waiting.append((partition, offset, then))
+            else:
+                then()
+
+    # The other replicas
+
+    def await_followers(self, partition: Partition, part: AwaitedOffset) -> None:
+        """Complete this part once the log starts at its offset or later on all replicas that count."""
+        self._awaited.add(partition)
+        partition.await_low_watermark(part)
+
+    def recheck(self) -> None:
+        """The cluster's image has changed, so other brokers may count now."""
+        for partition in list(self._awaited):
+            if not partition.settle_starts():
+                self._awaited.discard(partition)

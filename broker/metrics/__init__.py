@@ -1,0 +1,4 @@
+"""The broker's metrics, status and readiness.
+
+It only reads the other rooms, when somebody asks for a page.
+"""

@@ -1,0 +1,132 @@
+"""A broker's metrics, its status, and the reasons why it is not ready."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from barnabas.broker.lifecycle.heartbeats import BrokerLifecycle, BrokerState
+from barnabas.broker.log_dirs.assignments import DirectoryAssignments
+from barnabas.broker.logs.loading import LoadProgress
+from barnabas.broker.metadata.cache import MetadataCache
+from barnabas.broker.metadata.relay import MetadataRelay
+from barnabas.broker.replicas.replica_manager import ReplicaManager
+from barnabas.server.monitoring.metrics import Metrics
+from barnabas.server.monitoring.unusable_settings import add_unusable_settings_metric, unusable_settings
+from barnabas.server.quorum.driver import Quorum
+from barnabas.server.requests.dispatch import ApiTable
+
+
+class BrokerStatus:
+    """Reads the state of the broker's parts on demand."""
+
+    def __init__(
+        self,
+        broker_id: int,
+        lifecycle: BrokerLifecycle,
+        cache: MetadataCache,
+        replicas: ReplicaManager,
+        loading: LoadProgress,
+        table: ApiTable,
+        relay: MetadataRelay,
+        quorum: Quorum,
+    ) -> None:
+        self._broker_id = broker_id
+        self._lifecycle = lifecycle
+        self._cache = cache
+        self._replicas = replicas
+        self._loading = loading
+        self._table = table
+        self._relay = relay
+        self._quorum = quorum
+        self.heartbeat_troubles: Callable[[], str] = str
+        """Why the controller does not answer this broker's registration."""
+
+    def missing(self) -> list[str]:
+        """The reason why the broker is not ready yet. Empty if it is ready."""
+        state, loading = self._lifecycle.state, self._loading
+        if self._lifecycle.ready:
+            if self._relay.unreachable:
+                others = ", ".join(map(str, sorted(self._relay.unreachable)))
+                return [
+                    f"the controllers and brokers {others}: they do not answer this broker; clients that use"
+                    " acks=all are sent to other brokers that have replicas"
+                ]
+            if self._cache.image.cluster.is_active(self._broker_id):
+                return []
+            if not self._relay.hears_controller:
+                return [
+                    "the controllers: they do not answer this broker, and have fenced it, as other brokers report;"
+                    " clients are sent to those brokers"
+                ]
+            return ["the cluster's metadata, which does not show this broker as active yet"]
+        if state >= BrokerState.PENDING_CONTROLLED_SHUTDOWN:
+            return ["the broker is shutting down"]
+        if self._lifecycle.broker_epoch < 0:
+            troubles = self._quorum.troubles() or self.heartbeat_troubles()
+            return ["registration with the controller" + (f"; {troubles}" if troubles else "")]
+        if state is BrokerState.STARTING:
+            return [f"the cluster's metadata (at offset {self._cache.image.offset})"]
+        if not loading.done:
+            return [f"logs: {loading.loaded} of {loading.total or '?'} opened"]
+        return ["the controller has not unfenced this broker"]
+
+    def status(self) -> dict[str, object]:
+        """The content of `/status`."""
+        led = [role for _, role in self._replicas.led()]
+        return {
+            "role": "broker",
+            "state": self._lifecycle.state.name.lower().replace("_", " "),
+            "ready": not self.missing(),
+            "broker_epoch": self._lifecycle.broker_epoch,
+            "fenced": self._lifecycle.fenced,
+            "metadata_offset": self._cache.image.offset,
+            "partitions": self._replicas.partitions_count,
+            "leaders": len(led),
+            "under_replicated": sum(role.is_under_replicated for role in led),
+            "under_min_isr": sum(role.is_under_min_isr for role in led),
+            "offline_replicas": self._replicas.offline_replicas_count,
+            "offline_log_directories": {
+                each.path: each.offline for each in self._replicas.logs.directories if each.offline is not None
+            },
+            "logs_opened": self._loading.loaded,
+            "logs_to_open": self._loading.total,
+            "unusable_settings": list(unusable_settings(self._cache.image.configs)),
+            "requests": sum(api.statistics.latency.count for api in self._table.apis),
+        }
+
+
+def add_broker_metrics(
+    metrics: Metrics,
+    lifecycle: BrokerLifecycle,
+    cache: MetadataCache,
+    quorum: Quorum,
+    assignments: DirectoryAssignments,
+) -> None:
+    """Metrics of the broker's own state, and of the cluster as it knows it."""
+    metrics.gauge(
+        "barnabas_queued_directory_assignments",
+        "Replicas whose log directory has not been reported to the controller yet",
+        lambda: len(assignments),
+    )
+    metrics.gauge("barnabas_broker_state", "The broker's state, numbered as by Kafka", lambda: int(lifecycle.state))
+    metrics.gauge("barnabas_broker_fenced", "1 while the broker is fenced", lambda: int(lifecycle.fenced))
+    metrics.gauge("barnabas_broker_epoch", "The broker's epoch, -1 before it registers", lambda: lifecycle.broker_epoch)
+    metrics.gauge(
+        "barnabas_metadata_offset", "The offset of the last applied metadata record", lambda: cache.image.offset
+    )
+    metrics.gauge("barnabas_topics", "Topics in the cluster", lambda: len(cache.image.topics))
+    add_unusable_settings_metric(metrics, lambda: cache.image.configs)
+    metrics.gauge(
+        "barnabas_offline_partitions",
+        "Partitions in the cluster that have no leader",
+        lambda: len(cache.image.topics.leaderless),
+    )
+    metrics.gauge(
+        "barnabas_live_brokers", "Brokers that are not fenced", lambda: len(list(cache.image.cluster.unfenced()))
+    )
+    metrics.gauge("barnabas_quorum_epoch", "The epoch of the quorum", lambda: quorum.epoch)
+    metrics.gauge(
+        "barnabas_quorum_leader",
+        "The node that leads the quorum, -1 while none is known",
+        lambda: -1 if quorum.leader is None else quorum.leader.id,
+    )

@@ -1,0 +1,546 @@
+"""One replica of a partition on this broker: its log, its role, and the requests that wait for it.
+
+Events arrive as method calls that carry the time, and change the log and the role at once. The metadata log says who
+leads (`become`), clients append (`append`), followers fetch (`follower_fetched`), and a leader's records arrive
+(`append_as_follower`).
+
+These wait for a partition:
+
+- A produce waits until its offset is acknowledged or the leadership is lost (`await_acknowledgement`). Produces are in
+  the order of their offsets, and are answered when the high watermark passes them.
+- A deletion of records waits until the logs of all replicas that count start at its offset (`await_low_watermark`).
+- The coordinator on a partition of an internal topic is notified of every change (`on_change`).
+- A fetch session is called once when the partition has changed since it last checked (`watch`). A consumer sees the log
+  up to the high watermark, and is called when that moves. A follower sees the whole log, and is called when it grows.
+  It learns a new high watermark with its next answer. A reader that is still interested calls `watch` again, so readers
+  that are gone cost nothing.
+
+These rules hold: the high watermark is within the log, and never goes back on a leader or for the readers of a
+follower. The leader epoch of every request is checked first. With `flush.messages=1` only synced records count.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Final, Protocol
+
+from barnabas.broker.partitions.divergence import shared_end
+from barnabas.broker.partitions.follower import FollowerRole
+from barnabas.broker.partitions.isr import IsrChange
+from barnabas.broker.partitions.leader import BrokerStates, LeaderRole, PartitionState
+from barnabas.broker.produce.delayed_produce import settle_reached
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.storage.log.validator import ProduceRules
+
+if TYPE_CHECKING:
+    from barnabas.broker.partitions.statistics import TopicStatistics
+    from barnabas.broker.produce.delayed_produce import AwaitedOffset
+    from barnabas.protocol.record_batch import RecordBatch
+    from barnabas.storage.config import LogConfig
+    from barnabas.storage.log.append_result import AppendResult
+    from barnabas.storage.log.deferred import Removal
+    from barnabas.storage.log.partition_log import PartitionLog
+
+NO_EPOCH: Final = -1
+ACKS_ALL: Final = -1
+
+
+class Watcher(Protocol):
+    """A reader of a partition, which is called once when it has changed (`fetch_session.SessionPartition`)."""
+
+    def changed_now(self) -> None:
+        """There is something to read, or the partition is gone."""
+        ...
+
+    def high_watermark_moved(self) -> None: ...
+
+
+class Partition:
+    """See the module's text. Times are in seconds, except `now_ms`, the wall clock in ms for the log."""
+
+    __slots__ = (
+        "_brokers",
+        "_discard",
+        "_end_watchers",
+        "_held",
+        "_high_watermark_watchers",
+        "_lag_max",
+        "_waiting",
+        "_waiting_for_starts",
+        "_waiting_for_sync",
+        "broker_id",
+        "error",
+        "follower",
+        "held_back",
+        "index",
+        "is_doubtful",
+        "leader",
+        "log",
+        "on_change",
+        "rules",
+        "statistics",
+        "syncs",
+        "topic",
+        "topic_id",
+    )
+
+    def __init__(
+        self,
+        topic: str,
+        topic_id: bytes,
+        index: int,
+        log: PartitionLog,
+        *,
+        broker_id: int,
+        brokers: BrokerStates,
+        lag_max: float,
+        high_watermark: int,
+        statistics: TopicStatistics,
+        discard: Callable[[Removal], None],
+        full_validation: bool = False,
+    ) -> None:
+        """`high_watermark` is the one from the checkpoint, or 0. `discard` deletes files that are no longer needed.
+
+        `full_validation`: check every produced record, not only the headers of batches.
+        """
+        self.topic: Final = topic
+        self.topic_id: Final = topic_id
+        self.index: Final = index
+        self.broker_id: Final = broker_id
+        self.log: Final = log
+        self.statistics: Final = statistics
+        """Shared by all partitions of the topic here."""
+        self._brokers = brokers
+        self._lag_max = lag_max
+        self._discard = discard
+        self.leader: LeaderRole | None = None
+        """Its state as the leader, or None while it follows."""
+        self.follower = FollowerRole(min(max(high_watermark, log.log_start_offset), log.log_end_offset))
+        """Its state as a follower. Has no meaning while it leads."""
+        self.held_back = False
+        """Whether the metadata is older than the log, so that the replica takes no role
+        (`broker/restore/leader_claims.py`).
+        """
+        self.error = ErrorCode.NONE
+        """The reason why this replica no longer serves, or NONE while it does."""
+        self.is_doubtful = False
+        """Whether other brokers may have elected another leader without this broker knowing."""
+        self.rules = ProduceRules.of(log.config, full=full_validation)
+        self.syncs = log.config.flush_messages == 1
+        """Whether records count only once they are synced."""
+        self.on_change: Callable[[], None] | None = None
+        """Called when the high watermark has moved, the leadership or its epoch has changed, or this replica was
+        closed.
+        """
+        self._waiting: deque[AwaitedOffset] = deque()
+        self._waiting_for_sync: deque[AwaitedOffset] = deque()
+        self._waiting_for_starts: deque[AwaitedOffset] = deque()
+        self._held: list[tuple[AwaitedOffset, int]] | None = None
+        """Parts of produces with their acks, while no acknowledgement may be sent (`first_records.py`)."""
+        self._end_watchers: dict[Watcher, None] = {}
+        self._high_watermark_watchers: dict[Watcher, None] = {}
+
+    def __str__(self) -> str:
+        return f"{self.topic}-{self.index} {self.leader or self.follower}"
+
+    # Properties
+
+    @property
+    def key(self) -> tuple[bytes, int]:
+        """Topic id and index."""
+        return self.topic_id, self.index
+
+    @property
+    def leader_id(self) -> int:
+        """The leader's broker id, -1 while there is none."""
+        return self.follower.leader_id if self.leader is None else self.broker_id
+
+    @property
+    def leader_epoch(self) -> int:
+        return self.follower.leader_epoch if self.leader is None else self.leader.leader_epoch
+
+    @property
+    def partition_epoch(self) -> int:
+        return self.follower.partition_epoch if self.leader is None else self.leader.partition_epoch
+
+    @property
+    def high_watermark(self) -> int:
+        """The end of the records that consumers can read."""
+        return self.follower.high_watermark if self.leader is None else self.leader.high_watermark
+
+    @property
+    def last_stable_offset(self) -> int:
+        """The end of the records that read_committed consumers can read."""
+        high_watermark, unstable = self.high_watermark, self.log.producers.unstable
+        unstable.replicated(high_watermark)
+        first = unstable.first
+        return high_watermark if first is None else min(max(first, self.log.log_start_offset), high_watermark)
+
+    def configure(self, config: LogConfig) -> None:
+        """The topic's configuration or the broker's defaults have changed. Call `heed_configuration` once the role is
+        up to date too. With only one of the two changes the leader could commit too much.
+        """
+        self.log.config = config
+        self.rules = ProduceRules.of(config, full=self.rules.full)
+        self.syncs = config.flush_messages == 1
+        if self.leader is not None:
+            self.leader.min_insync_replicas = config.min_insync_replicas
+
+    def heed_configuration(self, now: float) -> None:
+        """Commit and acknowledge the records that the new configuration allows."""
+        role = self.leader
+        if role is not None:
+            if not self.syncs:
+                role.acked_end_offset = self.log.log_end_offset
+            if role.advance(now):
+                self._high_watermark_moved()
+            self._settle_synced(role)
+
+    # Roles
+
+    def become(self, state: PartitionState, now: float) -> bool:
+        """Take the role that the metadata log gives to this broker. Returns whether the leader epoch is new."""
+        if self.held_back or state.partition_epoch < self.partition_epoch or state.leader_epoch < self.log.latest_epoch:
+            # The last case is metadata older than the log. Leading in an old epoch would wipe out the later epochs in
+            # the log.
+            return False
+        return self._lead(state, now) if state.leader == self.broker_id else self._follow(state)
+
+    def _lead(self, state: PartitionState, now: float) -> bool:
+        new_epoch = state.leader_epoch > self.leader_epoch
+        new_leader = self.leader is None
+        role = self.leader
+        if role is None:
+            role = self.leader = LeaderRole(
+                self.broker_id,
+                self._brokers,
+                high_watermark=self.follower.high_watermark,
+                min_insync_replicas=self.log.config.min_insync_replicas,
+                lag_max=self._lag_max,
+            )
+        if new_epoch:
+            # This is needed even if the epoch has no records: a follower may have later ones than the last record here,
+            # and must learn where to truncate.
+            self.log.assign_epoch(state.leader_epoch)
+        before = role.high_watermark
+        role.start_offset = self.log.log_start_offset
+        role.lead(state, self.log.log_end_offset, self._durable_end_offset(), now, new_leader=new_leader)
+        if role.high_watermark > before:
+            self._high_watermark_moved()
+        if new_epoch:
+            self._tell_all()
+            if self.on_change is not None:
+                self.on_change()
+        return new_epoch
+
+    def _follow(self, state: PartitionState) -> bool:
+        new_epoch = state.leader_epoch > self.leader_epoch
+        led = self.leader is not None
+        if self.leader is not None:
+            self.follower.high_watermark = self.leader.high_watermark
+            self.leader = None
+            self._settle_all(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        self.follower.follow(state)
+        if new_epoch:
+            self._tell_all()
+        if led and self.on_change is not None:
+            self.on_change()
+        return new_epoch
+
+    def doubt(self, unreachable: frozenset[int]) -> None:
+        """Neither the controllers nor these brokers answer (see `broker/metadata/relay.py`)."""
+        role = self.leader
+        needed = (self.follower.leader_id,) if role is None else role.isr.committed
+        doubtful = not unreachable.isdisjoint(needed)
+        while doubtful and role is not None and self._waiting:
+            self._waiting.popleft().settle(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        if doubtful != self.is_doubtful:
+            self.is_doubtful = doubtful
+            self._tell_all()
+
+    def close(self, error: ErrorCode) -> None:
+        """This replica no longer serves, because it was removed or its disk failed. All waiting requests get
+        `error`.
+        """
+        self.error = error
+        self._settle_all(error)
+        self._tell_all()
+        if self.on_change is not None:
+            self.on_change()
+
+    def check(self, current_leader_epoch: int, *, leader_only: bool) -> None:
+        """Raise the WireError for a request that this replica may not serve.
+
+        An epoch of -1 means that the request has none.
+        """
+        if self.error:
+            raise WireError(self.error)
+        if current_leader_epoch != NO_EPOCH:
+            epoch = self.leader_epoch
+            if current_leader_epoch < epoch:
+                raise WireError(ErrorCode.FENCED_LEADER_EPOCH)
+            if current_leader_epoch > epoch:
+                raise WireError(ErrorCode.UNKNOWN_LEADER_EPOCH)
+        if leader_only and self.leader is None:
+            raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+
+    # Producing
+
+    def check_append(self, acks: int) -> LeaderRole:
+        """The role for this append. WireError if a produce with these acks must be refused."""
+        role = self.leader
+        if role is None or self.error:
+            raise WireError(self.error or ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        if acks == ACKS_ALL and self.is_doubtful:
+            raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "This broker is cut off, and another one may lead")
+        if acks == ACKS_ALL and role.is_under_min_isr:
+            raise WireError(
+                ErrorCode.NOT_ENOUGH_REPLICAS,
+                f"The in-sync replicas {sorted(role.isr.committed)} are fewer than min.insync.replicas"
+                f" {role.effective_min_isr}",
+            )
+        return role
+
+    def append(
+        self, role: LeaderRole, batch: RecordBatch, now: float, now_ms: int, *, sequenced: bool = True
+    ) -> AppendResult:
+        """Append a validated batch with the role from `check_append`. `sequenced` is False for a coordinator's own
+        batches.
+
+        Raises WireError and StorageError as the log does.
+        """
+        result = self.log.append_as_leader(batch, role.leader_epoch, now_ms, sequenced=sequenced)
+        if not result.duplicate:
+            self._appended(role, now)
+        return result
+
+    def append_marker(
+        self, role: LeaderRole, marker: RecordBatch, now: float, now_ms: int, *, transaction_version: int
+    ) -> AppendResult:
+        """Append the control batch that ends a transaction. Raises like `PartitionLog.append_marker`."""
+        result = self.log.append_marker(marker, role.leader_epoch, now_ms, transaction_version=transaction_version)
+        self._appended(role, now)
+        return result
+
+    def _appended(self, role: LeaderRole, now: float) -> None:
+        if role.appended(self.log.log_end_offset, now, durable=not self.syncs):
+            self._high_watermark_moved()
+        watchers = self._end_watchers
+        if watchers:
+            self._end_watchers = {}
+            for watcher in watchers:
+                watcher.changed_now()
+
+    def acknowledges(self, offset: int, acks: int) -> bool:
+        """Whether a produce with these acks may be acknowledged now, if its batch ends before `offset`."""
+        role = self.leader
+        if role is None or self._held is not None:
+            return False
+        return offset <= (role.high_watermark if acks == ACKS_ALL else role.acked_end_offset)
+
+    def error_after_append(self) -> ErrorCode:
+        """The error for acks=all after the high watermark has passed the records."""
+        role = self.leader
+        if role is None or role.has_enough_after_append():
+            return ErrorCode.NONE
+        return ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND
+
+    def await_acknowledgement(self, part: AwaitedOffset, acks: int) -> None:
+        """Complete this part of a produce once its offset is acknowledged, or never will be."""
+        if self._held is not None:
+            self._held.append((part, acks))
+            return
+        waiting = self._waiting if acks == ACKS_ALL else self._waiting_for_sync
+        while waiting and waiting[0].settled:
+            waiting.popleft()
+        waiting.append(part)
+
+    @property
+    def holds_acknowledgements(self) -> bool:
+        """Whether acknowledgements wait for `release_acknowledgements`."""
+        return self._held is not None
+
+    def hold_acknowledgements(self) -> None:
+        """Acknowledge no new record until `release_acknowledgements` is called."""
+        self._held = self._held or []
+
+    def release_acknowledgements(self) -> None:
+        """Send the acknowledgements that are due."""
+        held, self._held = self._held or [], None
+        for part, acks in held:
+            if not self.acknowledges(part.offset, acks):
+                self.await_acknowledgement(part, acks)
+        for part, acks in held:  # a reply may lead to the next append, which must queue up behind these
+            if self.acknowledges(part.offset, acks):
+                part.settle(self.error_after_append() if acks == ACKS_ALL else ErrorCode.NONE)
+
+    def synced(self, offset: int, now: float) -> None:
+        """The log is durable up to `offset`."""
+        role = self.leader
+        if role is not None:
+            if role.synced(offset, now):
+                self._high_watermark_moved()
+            self._settle_synced(role)
+
+    def _durable_end_offset(self) -> int:
+        return self.log.recovery_point if self.syncs else self.log.log_end_offset
+
+    def _settle_synced(self, role: LeaderRole) -> None:
+        waiting = self._waiting_for_sync
+        while waiting and waiting[0].offset <= role.acked_end_offset:
+            waiting.popleft().settle(ErrorCode.NONE)
+
+    def _settle_all(self, error: ErrorCode) -> None:
+        while self._held:
+            self._held.pop(0)[0].settle(error)
+        for waiting in (self._waiting, self._waiting_for_sync, self._waiting_for_starts):
+            while waiting:
+                waiting.popleft().settle(error)
+
+    # Replication, as the leader
+
+    def follower_fetched(
+        self,
+        replica_id: int,
+        broker_epoch: int,
+        fetch_offset: int,
+        log_start_offset: int,
+        now: float,
+        *,
+        leader_epoch: int = NO_EPOCH,
+    ) -> IsrChange | None:
+        """A follower asks for this offset, so it has everything before it. Returns the ISR change to send, if this
+        allows one.
+
+        `leader_epoch` is the one that the follower names. The caller has checked it and the offset. WireError if the
+        sender is not a replica, or was restarted since.
+        """
+        role = self.leader
+        if role is None:
+            raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        if replica_id not in role.followers:
+            # The metadata that makes it a replica may not have arrived here yet, so it must try again.
+            unknown = leader_epoch == NO_EPOCH
+            raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER if unknown else ErrorCode.UNKNOWN_LEADER_EPOCH)
+        if role.is_stale_fetcher(replica_id, broker_epoch):
+            raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        moved, change = role.follower_fetched(replica_id, fetch_offset, log_start_offset, broker_epoch, now)
+        if moved:
+            self._high_watermark_moved()
+        if self._waiting_for_starts:
+            self.settle_starts()
+        return change
+
+    def isr_committed(
+        self, change: IsrChange, leader_epoch: int, partition_epoch: int, isr: Iterable[int], now: float
+    ) -> bool:
+        """The controller has committed an ISR change. Returns whether the change is new to this replica."""
+        role = self.leader
+        if role is None:
+            return False
+        before = role.high_watermark
+        news = role.handle_alter_response(
+            change, leader_epoch=leader_epoch, partition_epoch=partition_epoch, isr=isr, now=now
+        )
+        if role.high_watermark > before:
+            self._high_watermark_moved()
+        return news
+
+    # Replication, as a follower
+
+    def append_as_follower(
+        self, records: memoryview | None, leader_high_watermark: int, now_ms: int
+    ) -> AppendResult | None:
+        """Append the leader's records.
+
+        Returns None if there were none. Raises like `PartitionLog.append_as_follower`.
+        """
+        result = None
+        if records:
+            result = self.log.append_as_follower(records, now_ms, leader_epoch=self.follower.leader_epoch)
+        if self.follower.learn_high_watermark(leader_high_watermark, self.log.log_end_offset):
+            self._high_watermark_moved()
+        return result
+
+    def start_as_follower(self, leader_log_start_offset: int) -> int:
+        """Move this log's start to where the leader's log starts."""
+        return min(leader_log_start_offset, self.follower.high_watermark)
+
+    def truncate_diverged(self, epoch: int, end_offset: int, now_ms: int) -> int:
+        """The leader's log has nothing beyond `end_offset` of `epoch`, the largest epoch that both may share. Truncate,
+        and return the new end.
+        """
+        return self.truncate_to(shared_end(self.log, epoch, end_offset), now_ms)
+
+    def truncate_to(self, offset: int, now_ms: int) -> int:
+        """Truncate the log to `offset`, or to the start of the batch that contains it. Returns the new end."""
+        new_end = self.log.truncate_to(offset, now_ms)
+        self.follower.truncated(new_end)
+        return new_end
+
+    def restart_at(self, offset: int, now_ms: int) -> None:
+        """Delete the log and start again at `offset`, because the leader has nothing before it."""
+        self.log.truncate_fully_and_start_at(offset, now_ms)
+        self.follower.high_watermark = offset
+        self._tell_all()
+
+    # The log's start
+
+    def advance_log_start(self, offset: int) -> None:
+        """Readers can no longer get records before `offset`. This is already durable (`logs/start_offsets.py`)."""
+        if offset > self.log.log_start_offset:
+            self._discard(self.log.advance_log_start(offset))
+            if self.leader is not None:
+                self.leader.start_offset = offset
+                self.settle_starts()
+            self._tell_all()
+
+    def await_low_watermark(self, part: AwaitedOffset) -> None:
+        """Complete this part once the logs of all replicas that count start at its offset or later."""
+        self._waiting_for_starts.append(part)
+        self.settle_starts()
+
+    def settle_starts(self) -> bool:
+        """Complete the deletions that the replicas' starts allow. Returns whether any still wait."""
+        role = self.leader
+        return settle_reached(self._waiting_for_starts, -1 if role is None else role.low_watermark)
+
+    # Reading
+
+    def watch(self, watcher: Watcher, *, from_follower: bool) -> None:
+        """Call this reader once at the next change that it can see."""
+        self._high_watermark_watchers[watcher] = None
+        if from_follower:
+            self._end_watchers[watcher] = None
+
+    def unwatch(self, watcher: Watcher) -> None:
+        """Do not call it any more."""
+        self._high_watermark_watchers.pop(watcher, None)
+        self._end_watchers.pop(watcher, None)
+
+    @property
+    def watchers_count(self) -> int:
+        return len(self._high_watermark_watchers) + len(self._end_watchers)
+
+    def _high_watermark_moved(self) -> None:
+        self.log.producers.unstable.replicated(self.high_watermark)
+        role = self.leader
+        if role is not None and self._waiting:
+            waiting, high_watermark, error = self._waiting, role.high_watermark, self.error_after_append()
+            while waiting and waiting[0].offset <= high_watermark:
+                waiting.popleft().settle(error)
+        if self.on_change is not None:
+            self.on_change()
+        watchers = self._high_watermark_watchers
+        if watchers:
+            self._high_watermark_watchers = {}
+            for watcher in watchers:
+                watcher.high_watermark_moved()
+
+    def _tell_all(self) -> None:
+        watchers = self._high_watermark_watchers | self._end_watchers
+        self._high_watermark_watchers = {}
+        self._end_watchers = {}
+        for watcher in watchers:
+            watcher.changed_now()

@@ -1,0 +1,328 @@
+"""Applies one delta of the cluster's image to this broker's replicas.
+
+The order matters. Removed replicas go first, because a new partition may have the same name. Then come configurations,
+partitions to lead, and partitions to follow. Fetching starts again if the leader epoch is new, or if this replica has
+joined or left the ISR. Then the new configurations take effect, and brokers that are back may join ISRs. Last, the
+controller learns about replicas that are not in the log directory that the metadata names. The work depends on the size
+of the delta, not on the number of replicas.
+
+A delta is applied as one step, whatever the order of its changes. If a leader had the new `min.insync.replicas` with
+the old ISR, or the reverse, it could commit records that it must not.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from barnabas.broker.logs.disk_space import roomiest
+from barnabas.broker.partitions.partition import Partition
+from barnabas.metadata.image import EMPTY_IMAGE
+from barnabas.metadata.records import ResourceType
+from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import ZERO_UUID
+from barnabas.server.logging import get_logger
+from barnabas.storage.disk.disk import StorageError
+
+if TYPE_CHECKING:
+    from barnabas.broker.replicas.replica_manager import ReplicaManager
+    from barnabas.metadata.cluster import BrokerRegistration
+    from barnabas.metadata.delta import MetadataDelta
+    from barnabas.metadata.image import MetadataImage
+    from barnabas.metadata.topics import PartitionImage
+    from barnabas.storage.disk.log_directory import LogDirectory
+    from barnabas.storage.log.partition_log import PartitionLog
+
+log = get_logger("barnabas.broker.replica_changes")
+
+_RETRY_SECONDS: Final = 1.0
+_SHARE_FOR_NEW: Final = 0.5
+_SHARE_FOR_COPY: Final = 0.9
+
+
+class ReplicaChanges:
+    """See the module's text."""
+
+    def __init__(self, manager: ReplicaManager, delta: MetadataDelta, image: MetadataImage) -> None:
+        self._manager: Final = manager
+        self._delta: Final = delta
+        self._image: Final = image
+        self._broker_id: Final = manager.config.broker_id
+        self._copies: Final[Counter[LogDirectory]] = Counter()
+
+    def apply(self) -> None:
+        """Apply the whole delta."""
+        local = self._delta.topics.local_changes(self._broker_id)
+        for gone in local.removed:
+            self._remove(gone, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        for gone in local.deleted:
+            self._remove(gone, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        configured = self._configure() if self._delta.configs else []
+        for state in local.leaders:
+            self._lead(state)
+        for state in local.followers:
+            self._follow(state)
+        for partition in configured:
+            partition.heed_configuration(self._manager.clock())
+            if partition.syncs:
+                self._manager.flusher.sync_then(partition, lambda: None)
+        if self._delta.cluster:
+            self._recheck_isr_for_returned_brokers()
+        self._manager.log_starts.recheck()
+        for state in (*local.leaders, *local.followers):
+            self._report(state)
+
+    # Roles
+
+    def _lead(self, state: PartitionImage) -> None:
+        manager = self._manager
+        partition = self._hosted_or_new(state)
+        if partition is None or partition.error:
+            return
+        manager.fetchers.stop(partition)
+        manager.certain_ends.heed(state)
+        self._count_isr_change(partition, state)
+        try:
+            new_epoch = partition.become(state, manager.clock())
+        except StorageError as error:
+            manager.storage_failed(error)
+            return
+        if partition.syncs:
+            manager.flusher.sync_then(
+                partition, lambda: None
+            )  # records that an earlier role left unsynced may count now
+        # If this includes the result of an ISR change, the controller's answer to it adds nothing.
+        manager.recheck_expansion(partition)
+        if new_epoch:
+            log.info(
+                "leading", topic=partition.topic, partition=partition.index, epoch=state.leader_epoch, isr=state.isr
+            )
+
+    def _count_isr_change(self, partition: Partition, state: PartitionImage) -> None:
+        """Count the ISR changes that the controller made by itself, for example when a broker died. Those that this
+        leader asked for were counted with their answers.
+        """
+        role = partition.leader
+        if role is not None:
+            before = role.isr.committed if state.partition_epoch > role.partition_epoch else frozenset(state.isr)
+        else:
+            was = self._delta.topics.image.partition(state.topic_id, state.index)
+            before = frozenset(state.isr if was is None else was.isr)
+        now, statistics = frozenset(state.isr), self._manager.statistics
+        statistics.isr_shrinks += not before <= now
+        statistics.isr_expands += not now <= before
+
+    def _follow(self, state: PartitionImage) -> None:
+        manager = self._manager
+        partition = self._hosted_or_new(state)
+        if partition is None or partition.error:
+            return
+        was_in_sync = self._broker_id in partition.follower.isr
+        manager.certain_ends.heed(state)
+        new_epoch = partition.become(state, manager.clock())
+        if new_epoch and not self._cut_back(partition, state):
+            return
+        if new_epoch:
+            log.info(
+                "following",
+                topic=partition.topic,
+                partition=partition.index,
+                epoch=state.leader_epoch,
+                leader=state.leader,
+            )
+        if new_epoch or was_in_sync != (self._broker_id in partition.follower.isr):
+            manager.fetchers.stop(partition)
+            manager.fetchers.follow(partition)
+
+    def _cut_back(self, partition: Partition, state: PartitionImage) -> bool:
+        """Truncate the part of the log that may differ from the new leader's. Returns whether the disk works."""
+        manager, before = self._manager, partition.log.log_end_offset
+        end = manager.certain_ends.cut(state, partition.log.latest_epoch)
+        if end >= before:
+            return True
+        manager.fetchers.stop(partition)
+        try:
+            end = partition.truncate_to(int(end), manager.wall_clock_ms())
+        except StorageError as error:
+            manager.storage_failed(error)
+            return False
+        log.warning(
+            "the end of a log is copied again: the controllers were restored, and another replica has a better log",
+            topic=partition.topic,
+            partition=partition.index,
+            before=before,
+            end=end,
+        )
+        return True
+
+    # Replicas that are added or removed
+
+    def _hosted_or_new(self, state: PartitionImage) -> Partition | None:
+        """The replica of this partition, created if it is new. None if its disk fails."""
+        manager = self._manager
+        hosted = manager.by_id.get(state.topic_id, {}).get(state.index)
+        if hosted is not None:
+            return hosted
+        topic = self._image.topics.by_id[state.topic_id].name
+        try:
+            replica_log = self._open_log(topic, state)
+        except StorageError as error:
+            log.error("cannot create a replica", topic=topic, partition=state.index, reason=str(error))
+            manager.storage_failed(error)
+            if error.is_shortage:
+                manager.call_later(_RETRY_SECONDS, lambda: self._take_on(state))
+            return None
+        directory = manager.logs.directory_of(replica_log)
+        partition = Partition(
+            topic,
+            state.topic_id,
+            state.index,
+            replica_log,
+            broker_id=self._broker_id,
+            brokers=manager,
+            lag_max=manager.config.replica_lag_time_max,
+            high_watermark=directory.high_watermarks.get((topic, state.index), 0),
+            statistics=manager.statistics.of_topic(topic),
+            discard=manager.removals.add,
+            full_validation=manager.config.full_record_validation,
+        )
+        partition.held_back = state.key in manager.held_back
+        manager.by_name.setdefault(topic, {})[state.index] = partition
+        manager.by_id.setdefault(state.topic_id, {})[state.index] = partition
+        return partition
+
+    def take_again(self, state: PartitionImage) -> None:
+        """The log directory of this replica failed, and works again with its log in it."""
+        self._remove(state, ErrorCode.KAFKA_STORAGE_ERROR)
+        self._take_on(state)
+
+    def _take_on(self, state: PartitionImage) -> None:
+        """Create this replica after a delay. By now it may exist, or belong to another broker."""
+        now = self._manager.metadata.image.topics.partition(state.topic_id, state.index)
+        if now is None or self._broker_id not in now.replicas:
+            return
+        if now.leader == self._broker_id:
+            self._lead(now)
+        else:
+            self._follow(now)
+        self._report(now)
+
+    def _report(self, state: PartitionImage) -> None:
+        """Tell the controller what the metadata lacks: the replica's directory, or that it has records."""
+        manager = self._manager
+        partition = manager.by_id.get(state.topic_id, {}).get(state.index)
+        if partition is not None and not partition.error:
+            manager.first_records.heed(partition, is_blank=state.blank)
+            held = manager.logs.directory_of(partition.log).directory_id
+            if state.directory(self._broker_id) != held:
+                manager.directory_assignments.assign(state.key, held)
+
+    def _open_log(self, topic: str, state: PartitionImage) -> PartitionLog:
+        manager = self._manager
+        found = manager.logs.get(topic, state.index)
+        if found is not None and found.topic_id == ZERO_UUID and (found.recovery_point or not found.size):
+            # The log's topic id becomes durable before its records do. If there is none, the records may be from any
+            # topic.
+            manager.logs.claim(found, state.topic_id)
+        if found is not None and found.topic_id != state.topic_id:
+            folder = manager.logs.set_aside(found)
+            log.warning("the log of another topic is set aside", topic=topic, partition=state.index, folder=folder)
+            found = None
+        if found is not None:
+            found.config = manager.log_config(topic)
+            return found
+        directory_id = state.directory(self._broker_id) or ZERO_UUID
+        is_copy = self._broker_id not in state.isr and (state.is_reassigning or self._broker_id in state.lost_replicas)
+        created = manager.logs.create(
+            topic,
+            state.index,
+            state.topic_id,
+            manager.log_config(topic),
+            manager.wall_clock_ms(),
+            directory_id=directory_id,
+            is_new=self._is_new(state),
+            with_room=partial(self._with_room, is_copy=is_copy),
+        )
+        self._copies[manager.logs.directory_of(created)] += is_copy
+        return created
+
+    def _with_room(self, directories: list[LogDirectory], *, is_copy: bool) -> list[LogDirectory]:
+        """The best directories for a new log. A copy of another broker's replica may be large, so it gets the most
+        room, shared with the other copies that begin now.
+        """
+        rooms = self._manager.disk_space.offered(directories)
+        if is_copy:
+            return roomiest({each: room / (1 + self._copies[each]) for each, room in rooms.items()}, _SHARE_FOR_COPY)
+        return roomiest(rooms, _SHARE_FOR_NEW)
+
+    def _is_new(self, state: PartitionImage) -> bool:
+        """Whether this broker never had a replica of the partition, so that no directory has a log of it."""
+        before = self._delta.image
+        was = before.topics.partition(state.topic_id, state.index)
+        return before is not EMPTY_IMAGE and (was is None or self._broker_id not in was.replicas)
+
+    def _remove(self, state: PartitionImage, error: ErrorCode) -> None:
+        manager = self._manager
+        partition = manager.by_id.get(state.topic_id, {}).pop(state.index, None)
+        if partition is None:
+            return
+        if not manager.by_id[state.topic_id]:
+            del manager.by_id[state.topic_id]
+        del manager.by_name[partition.topic][state.index]
+        if not manager.by_name[partition.topic]:
+            del manager.by_name[partition.topic]
+            manager.statistics.topic_removed(partition.topic)
+        manager.fetchers.stop(partition)
+        failed = bool(partition.error)
+        partition.close(error)
+        if failed:
+            return
+        log.info("replica removed", topic=partition.topic, partition=partition.index)
+        try:
+            if partition.held_back and error is ErrorCode.NOT_LEADER_OR_FOLLOWER:
+                # This log may be better than those that replace it, because the metadata was restored.
+                manager.logs.set_aside(partition.log)
+            else:
+                manager.removals.add(manager.logs.delete(partition.log))
+        except StorageError as storage_error:
+            manager.storage_failed(storage_error)
+
+    # Brokers and configurations
+
+    def _recheck_isr_for_returned_brokers(self) -> None:
+        """A broker may have returned so quickly that this one did not notice its absence, but with a new epoch."""
+        before = self._delta.cluster.image
+        returned = {
+            broker_id
+            for broker_id, broker in self._delta.cluster.brokers.items()
+            if broker is not None and broker.active and not _was_active(before.broker(broker_id), broker.epoch)
+        }
+        if not returned:
+            return
+        for partition, role in self._manager.led():
+            if any(broker_id in role.followers and broker_id not in role.isr.committed for broker_id in returned):
+                self._manager.recheck_expansion(partition)
+
+    def _configure(self) -> list[Partition]:
+        """The partitions whose configuration may have changed."""
+        manager = self._manager
+        configs = self._image.configs
+        manager.throttles.configure({**configs.of_all_brokers(), **configs.of_broker(self._broker_id)})
+        topics: set[str] = set()
+        for resource_type, name in self._delta.configs.changed:
+            if resource_type == ResourceType.TOPIC:
+                topics.add(name)
+            elif resource_type == ResourceType.BROKER and name in ("", str(self._broker_id)):
+                topics.update(manager.by_name)
+        configured: list[Partition] = []
+        for topic in sorted(topics & manager.by_name.keys()):
+            config = manager.log_config(topic)
+            for partition in manager.by_name[topic].values():
+                partition.configure(config)
+                configured.append(partition)
+        return configured
+
+
+def _was_active(before: BrokerRegistration | None, epoch: int) -> bool:
+    return before is not None and before.active and before.epoch == epoch

@@ -1,0 +1,428 @@
+"""Finds the replicas of this broker, and connects them to the rest of the broker.
+
+The manager owns the partitions, but does not touch their data. Handlers and fetchers do that, with the partitions that
+`find` returns, and `metadata_changes.py` applies the metadata log. The manager
+
+- passes ISR changes to the controller, and the results back,
+- wakes, expires and completes waiting requests (`FetchHost`),
+- takes all replicas of a log directory offline when its disk fails (`storage_failed`),
+- looks for followers that fall behind (`check_isr`).
+
+It runs on the event loop and never waits. Work that may wait goes to `Background`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from math import inf
+from typing import TYPE_CHECKING, Final, Protocol
+
+from barnabas.broker.background import Background
+from barnabas.broker.fetch.fetch_session import FetchSessionCache, TopicKey
+from barnabas.broker.fetch.replica_selector import select_by_rack
+from barnabas.broker.fetch.replication_throttle import ReplicationThrottles
+from barnabas.broker.logs.deletion import Removals
+from barnabas.broker.logs.disk_space import DiskSpace
+from barnabas.broker.logs.flusher import LogFlusher
+from barnabas.broker.logs.start_offsets import LogStarts
+from barnabas.broker.partitions.first_records import FirstRecords
+from barnabas.broker.partitions.isr import IsrChange
+from barnabas.broker.partitions.partition import Partition
+from barnabas.broker.partitions.purgatory import TimedPurgatory, Waiting
+from barnabas.broker.partitions.statistics import ReplicaStatistics
+from barnabas.broker.restore.agreed_offsets import CertainEnds
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.server.logging import get_logger
+from barnabas.server.timers import TimerSource
+from barnabas.storage.disk.disk import LogSlice, StorageError
+
+if TYPE_CHECKING:
+    from barnabas.broker.fetch.delayed_fetch import PartitionData, PendingFetch
+    from barnabas.broker.fetch.fetch_session import SessionPartition
+    from barnabas.broker.metadata.leader_hints import MetadataView
+    from barnabas.broker.partitions.leader import LeaderRole
+    from barnabas.metadata.topics import PartitionKey
+    from barnabas.storage.config import LogConfig
+    from barnabas.storage.disk.log_directory import LogDirectory
+    from barnabas.storage.log_dirs.log_manager import LogManager
+
+log = get_logger("barnabas.broker.replica_manager")
+
+_ISR_RETRY_SECONDS: Final = 0.05
+_EXPANSION_RETRY_SECONDS: Final = 0.5
+_SAY_AGAIN_SECONDS: Final = 60.0
+
+
+@dataclass(frozen=True, slots=True)
+class ReplicaConfig:
+    """Settings of the replica manager. Times are in seconds."""
+
+    broker_id: int
+    replica_lag_time_max: float = 30.0
+    max_fetch_sessions: int = 1000
+    rack_aware: bool = False
+    """Whether `replica.selector.class` is the rack-aware one."""
+    full_record_validation: bool = False
+    """`barnabas.record.validation`"""
+    min_free_bytes: int | None = None
+    """`barnabas.log.min.free.bytes`"""
+
+
+class IsrChanges(Protocol):
+    """Sends ISR changes to the controller (`AlterPartitionSender`)."""
+
+    def submit(self, change: IsrChange) -> None: ...
+
+
+class Fetchers(Protocol):
+    """Fetches the partitions that this broker follows (`ReplicaFetchers`)."""
+
+    def follow(self, partition: Partition) -> None:
+        """Fetch from the partition's leader, if it has one, from the end of the log and in the current leader epoch."""
+        ...
+
+    def stop(self, partition: Partition) -> None:
+        """Stop fetching this partition."""
+        ...
+
+    def start_moved(self, partition: Partition) -> None:
+        """Tell the leader at once where this replica's log starts now, if it is being fetched."""
+        ...
+
+
+class DirectoryAssignments(Protocol):
+    """Reports the directories of replicas to the controller (`AssignmentSender`)."""
+
+    def assign(self, partition: PartitionKey, directory_id: bytes) -> None: ...
+
+
+class ReplicaManager:
+    """See the module's text. Implements `FetchHost`, `BrokerStates` and `AlterPartitionReceiver`."""
+
+    def __init__(
+        self,
+        config: ReplicaConfig,
+        *,
+        metadata: MetadataView,
+        logs: LogManager,
+        log_config: Callable[[str], LogConfig],
+        clock: Callable[[], float],
+        wall_clock_ms: Callable[[], int],
+        timers: TimerSource,
+        background: Background,
+        new_session_id: Callable[[], int],
+        directory_failed: Callable[[LogDirectory], None],
+    ) -> None:
+        """`log_config` returns a topic's configuration. `directory_failed` gets each log directory that fails.
+
+        Set `isr_changes`, `fetchers` and `directory_assignments` before the first delta is applied. They need the
+        manager themselves.
+        """
+        self.config: Final = config
+        self.metadata: Final = metadata
+        self.logs: Final = logs
+        self.log_config: Final = log_config
+        self.clock: Final = clock
+        self.wall_clock_ms: Final = wall_clock_ms
+        self.timers: Final = timers
+        self.background: Final = background
+        self.isr_changes: IsrChanges
+        self.fetchers: Fetchers
+        self.directory_assignments: DirectoryAssignments
+        self.sessions: Final = FetchSessionCache(config.max_fetch_sessions, new_session_id)
+        self.statistics: Final = ReplicaStatistics()
+        self.throttles: Final = ReplicationThrottles(config.broker_id, self._topic_config, self._balancer_rate)
+        self.flusher: Final = LogFlusher(background, timers, clock, wall_clock_ms, self.storage_failed)
+        self.removals: Final = Removals(background, self.storage_failed)
+        self.disk_space: Final = DiskSpace(config.min_free_bytes, clock)
+        self.log_starts: Final = LogStarts(
+            logs, background, wall_clock_ms, self.storage_failed, self.call_later, self._start_moved
+        )
+        self.by_name: Final[dict[str, dict[int, Partition]]] = {}
+        self.by_id: Final[dict[bytes, dict[int, Partition]]] = {}
+        self.held_back: frozenset[PartitionKey] = frozenset()
+        """Replicas that take no role at first, because the metadata may be older than their logs
+        (`restored_metadata.py`).
+        """
+        self.certain_ends: Final = CertainEnds(config.broker_id)
+        self.first_records: Final = FirstRecords(self.call_later)
+        self._directory_failed = directory_failed
+        self._produces = TimedPurgatory(timers, clock)
+        self._fetches = TimedPurgatory(timers, clock)
+        self._to_look_again: list[PendingFetch] = []
+        self._held_back: set[SessionPartition] = set()
+        self._shortage_said_at = -inf
+
+    def _start_moved(self, partition: Partition) -> None:
+        self.fetchers.start_moved(partition)
+
+    def _topic_config(self, topic: str, name: str) -> str:
+        return self.metadata.image.configs.of_topic(topic).get(name, "")
+
+    def _balancer_rate(self, partition: Partition, replica_id: int) -> int:
+        topics = self.metadata.image.topics
+        state = topics.partition(*partition.key) if topics.moving else None
+        return 0 if state is None or replica_id not in state.adding_replicas else state.balancer_rate
+
+    def may_replicate(self, partition: Partition, size: int) -> bool:
+        """Whether a follower may write this many bytes. One that is still moving here must leave more room."""
+        topics, me = self.metadata.image.topics, self.config.broker_id
+        state = topics.partition(*partition.key) if topics.moving else None
+        if state is not None and me in state.adding_replicas and me not in state.isr:
+            return self.disk_space.may_copy(partition.log.disk, size)
+        return self.disk_space.may_write(partition.log.disk, size)
+
+    def rooms(self) -> dict[bytes, int]:
+        """The room for more replicas in each log directory that works, by its id."""
+        return {each.directory_id: room for each, room in self.disk_space.offered(self.logs.online).items()}
+
+    # Finding replicas
+
+    def find(self, topic: TopicKey, index: int) -> Partition:
+        """The replica of this partition, by topic id or name. WireError if this broker has none.
+
+        A replica on a failed disk is returned too, and refuses all requests itself.
+        """
+        hosted = self.by_id.get(topic) if isinstance(topic, bytes) else self.by_name.get(topic)
+        partition = None if hosted is None else hosted.get(index)
+        if partition is None:
+            raise WireError(self._why_not_here(topic, index))
+        return partition
+
+    def _why_not_here(self, topic: TopicKey, index: int) -> ErrorCode:
+        topics = self.metadata.image.topics
+        if isinstance(topic, bytes):
+            known = topics.by_id.get(topic)
+            if known is None:
+                return ErrorCode.UNKNOWN_TOPIC_ID
+        else:
+            known = topics.by_name(topic)
+        if known is None or index not in known.partitions:
+            return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+        return ErrorCode.NOT_LEADER_OR_FOLLOWER
+
+    def __iter__(self) -> Iterator[Partition]:
+        """All replicas, including those on failed disks."""
+        return (partition for hosted in self.by_id.values() for partition in hosted.values())
+
+    def led(self) -> Iterator[tuple[Partition, LeaderRole]]:
+        """The partitions that this broker leads, with the role."""
+        for partition in self:
+            if partition.leader is not None and not partition.error:
+                yield partition, partition.leader
+
+    def doubt(self, unreachable: frozenset[int]) -> None:
+        """Neither the controllers nor these brokers answer any more. An empty set means that contact is restored."""
+        for partition in self:
+            partition.doubt(unreachable)
+
+    @property
+    def partitions_count(self) -> int:
+        return sum(map(len, self.by_id.values()))
+
+    @property
+    def offline_replicas_count(self) -> int:
+        """The replicas on failed disks. If a disk failed before the broker started, they were never opened."""
+        failed = sum(bool(partition.error) for partition in self)
+        if len(self.logs.online) == len(self.logs.directories):
+            return failed
+        return failed + len(self.metadata.image.topics.hosted.get(self.config.broker_id, ())) - self.partitions_count
+
+    @property
+    def waiting_produces(self) -> int:
+        return len(self._produces)
+
+    @property
+    def waiting_fetches(self) -> int:
+        return len(self._fetches)
+
+    # The ISR
+
+    def isr_eligible_epoch(self, broker_id: int) -> int | None:
+        """See `BrokerStates`."""
+        broker = self.metadata.image.cluster.brokers.get(broker_id)
+        return broker.epoch if broker is not None and broker.active else None
+
+    def start_checking_isr(self) -> None:
+        """Look for followers that are behind, twice in each `replica.lag.time.max.ms`."""
+        self.timers.call_at(self.clock() + self.config.replica_lag_time_max / 2, self._check_isr)
+
+    def _check_isr(self) -> None:
+        self.check_isr()
+        self.start_checking_isr()
+
+    def check_isr(self) -> None:
+        """Propose to remove the followers that were behind for too long."""
+        now = self.clock()
+        for partition, role in self.led():
+            change = role.maybe_shrink(now)
+            if change is not None:
+                self.change_isr(partition, change)
+
+    def change_isr(self, partition: Partition, change: IsrChange) -> None:
+        """Send an ISR change to the controller."""
+        log.info("changing ISR", topic=partition.topic, partition=partition.index, change=str(change))
+        self.isr_changes.submit(change)
+
+    def recheck_expansion(self, partition: Partition) -> None:
+        """Add followers that may join the ISR now. If the partition is idle, no fetch would trigger this."""
+        role = partition.leader
+        if role is not None and not partition.error and role.is_missing_followers:
+            change = role.maybe_expand(self.clock())
+            if change is not None:
+                self.change_isr(partition, change)
+
+    def isr_change_committed(
+        self, change: IsrChange, leader_epoch: int, partition_epoch: int, isr: Iterable[int]
+    ) -> None:
+        """The controller committed a change."""
+        partition = self.by_id.get(change.topic_id, {}).get(change.index)
+        if partition is None:
+            return
+        if partition.isr_committed(change, leader_epoch, partition_epoch, isr, self.clock()):
+            if change.expands:
+                self.statistics.isr_expands += 1
+            else:
+                self.statistics.isr_shrinks += 1
+            self.recheck_expansion(partition)
+
+    def isr_change_failed(self, change: IsrChange, error: ErrorCode) -> None:
+        """The controller refused a change, or its result is unknown."""
+        self.statistics.failed_isr_updates += 1
+        partition = self.by_id.get(change.topic_id, {}).get(change.index)
+        role = None if partition is None else partition.leader
+        if partition is None or role is None:
+            return
+        log.info(
+            "ISR change failed",
+            topic=partition.topic,
+            partition=partition.index,
+            change=str(change),
+            error=error.name,
+        )
+        if role.handle_alter_error(change, error):
+            self.call_later(_ISR_RETRY_SECONDS, partial(self._resubmit, role, change))
+        elif not role.isr.in_flight:
+            self.call_later(_EXPANSION_RETRY_SECONDS, partial(self.recheck_expansion, partition))
+
+    def _resubmit(self, role: LeaderRole, change: IsrChange) -> None:
+        if role.awaits(change):
+            self.isr_changes.submit(change)
+
+    def call_later(self, delay: float, call: Callable[[], None]) -> None:
+        """Call this function after `delay` seconds."""
+        self.timers.call_at(self.clock() + delay, call)
+
+    # Waiting requests
+
+    def wait_for_acknowledgement(self, produce: Waiting, limit: float) -> None:
+        """Call the produce's `expire` after `limit` seconds, unless it is done."""
+        self._produces.add(produce, limit)
+
+    def wait(self, fetch: PendingFetch, limit: float) -> None:
+        """See `FetchHost`."""
+        self._fetches.add(fetch, limit)
+
+    def look_again(self, fetch: PendingFetch) -> None:
+        """See `FetchHost`. All fetches that were woken meanwhile are checked together."""
+        if not self._to_look_again:
+            self.background.soon(self._look_again)
+        self._to_look_again.append(fetch)
+
+    def _look_again(self) -> None:
+        fetches, self._to_look_again = self._to_look_again, []
+        for fetch in fetches:
+            fetch.look_again()
+
+    def look_later(self, asked: SessionPartition, delay: float) -> None:
+        """See `FetchHost`."""
+        if asked not in self._held_back:
+            self._held_back.add(asked)
+            self.call_later(delay, partial(self._let_through, asked))
+
+    def _let_through(self, asked: SessionPartition) -> None:
+        self._held_back.discard(asked)
+        asked.may_be_sent()
+
+    def preferred_replica(self, partition: Partition, rack: str, offset: int) -> int | None:
+        """See `FetchHost`."""
+        if not self.config.rack_aware or partition.leader is None:
+            return None
+        return select_by_rack(partition.leader, self.metadata.image.cluster, rack, offset)
+
+    def read_then(self, reads: list[tuple[PartitionData, LogSlice]], then: Callable[[], None]) -> None:
+        """See `FetchHost`."""
+
+        def read() -> None:
+            for data, records in reads:
+                data.records = records.read()
+
+        def failed(error: StorageError) -> None:
+            self.storage_failed(error)
+            for data, _ in reads:
+                if data.records is None:
+                    data.error_code = ErrorCode.KAFKA_STORAGE_ERROR
+                    data.records = memoryview(b"")
+            then()
+
+        self.background.in_thread(read, then, failed)
+
+    # Disks
+
+    def storage_failed(self, error: StorageError) -> None:
+        """A disk has failed: take its directory offline with all replicas in it. The others go on.
+
+        If the process has only run out of something, such as open files, no disk is to blame. Then all replicas go on,
+        and the caller tries again.
+        """
+        if error.is_shortage:
+            self._ran_short(error)
+            return
+        directory = self.logs.directory_of_error(error)
+        if directory is None or directory.offline is not None:
+            return
+        replicas = self.take_offline(directory, error)
+        log.error("log directory failed", directory=directory.path, reason=str(error), replicas=replicas)
+        self._directory_failed(directory)
+
+    def take_offline(self, directory: LogDirectory, error: StorageError) -> int:
+        """Stop using a directory, and the replicas whose logs are in it. Returns the number of its logs."""
+        lost = self.logs.mark_offline(directory, error)
+        for lost_log in lost:
+            partition = self.by_name.get(lost_log.topic, {}).get(lost_log.partition)
+            if partition is not None and partition.log is lost_log:
+                self.fetchers.stop(partition)
+                partition.close(ErrorCode.KAFKA_STORAGE_ERROR)
+        return len(lost)
+
+    def _ran_short(self, error: StorageError) -> None:
+        with suppress(StorageError):  # an index may need to open a file to write its pending entries
+            self.logs.release_idle()
+        now = self.clock()
+        if now >= self._shortage_said_at + _SAY_AGAIN_SECONDS:
+            self._shortage_said_at = now
+            log.error(
+                "a file cannot be used now",
+                reason=str(error),
+                advice="raise the limit of open files (ulimit -Hn, LimitNOFILE) or of memory; the disk is fine",
+            )
+
+    def high_watermarks(self) -> dict[tuple[str, int], int]:
+        """The high watermarks of all replicas on working disks, by topic name and index. Works after `close` too."""
+        return {
+            (partition.topic, partition.index): partition.high_watermark
+            for partition in self
+            if partition.error is not ErrorCode.KAFKA_STORAGE_ERROR
+        }
+
+    def noted_ends(self) -> bytes:
+        """The note of how much of the logs is certain. Works after `close` too."""
+        return self.certain_ends.note({partition.key: partition.log.log_end_offset for partition in self})
+
+    def close(self, error: ErrorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER) -> None:
+        """The broker stops: answer all waiting requests. The logs are closed by the code that opened them."""
+        for partition in self:
+            partition.close(error)

@@ -1,0 +1,364 @@
+"""Handles logs that are newer than the metadata, because the controllers were restored from a backup.
+
+Each broker notes how far the metadata log was committed. When it starts, the controllers may no longer have all of
+that, or one of its logs may know a later leader epoch than the metadata. Then the broker logs a warning and holds back
+all its replicas, until it is known which broker has the best log of each (`broker/restore/leader_claims.py`).
+
+The list of these replicas is written to disk before the first of them takes a role, and updated before each further
+one. So if the broker stops meanwhile, it does not hold back the replicas that have already resumed.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Final, cast
+
+import trio
+
+from barnabas.broker.channels.controller_channel import ControllerChannel, ControllerUnavailable
+from barnabas.broker.channels.peer_channels import PeerChannels, PeerUnavailable
+from barnabas.broker.restore.agreed_offsets import decode, encode
+from barnabas.broker.restore.leader_claims import LogEnd, Verdict, epoch_to_claim, judge
+from barnabas.metadata.delta import MetadataDelta
+from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.alter_partition import AlterPartitionRequest, AlterPartitionResponse
+from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
+from barnabas.server.logging import get_logger
+from barnabas.server.quorum.commit_checkpoint import CommittedNote
+from barnabas.storage.disk.disk import StorageError
+
+if TYPE_CHECKING:
+    from barnabas.broker.metadata.cache import MetadataCache
+    from barnabas.broker.partitions.partition import Partition
+    from barnabas.broker.replicas.replica_manager import ReplicaManager
+    from barnabas.metadata.image import MetadataImage
+    from barnabas.metadata.topics import PartitionImage
+    from barnabas.raft.log_view import EpochOffset
+    from barnabas.server.environment import Threads
+    from barnabas.server.quorum.metadata_log import MetadataLog
+
+log = get_logger("barnabas.broker.restored_metadata")
+
+_LATEST: Final = -1
+_ANY_REPLICA: Final = -2
+"""As in Kafka's debugging consumer, which may ask followers."""
+_NO_EPOCH: Final = -1
+_FIRST_EPOCH: Final = 0
+_ALTER_PARTITION_VERSION: Final = 3
+_FIRST_PAUSE: Final = 0.05
+_LONGEST_PAUSE: Final = 1.0
+_WRITE_INTERVAL: Final = 1.0
+"""Seconds between two notes of the committed offset, while it grows."""
+_NAMED: Final = 3
+
+_Key = tuple[bytes, int]
+_Answers = dict[_Key, dict[int, LogEnd | None]]
+"""The answers for each partition, by broker id, in the form that `judge` takes."""
+
+
+class RestoredMetadata:
+    """See the module."""
+
+    def __init__(
+        self,
+        metadata_log: MetadataLog,
+        cache: MetadataCache,
+        replicas: ReplicaManager,
+        *,
+        committed: Callable[[], int | None],
+        channel: ControllerChannel,
+        peers: PeerChannels,
+        broker_epoch: Callable[[], int],
+        apply: Callable[[MetadataImage, MetadataDelta], None],
+        give_up: Callable[[Iterable[_Key]], Awaitable[None]],
+        threads: Threads,
+    ) -> None:
+        """`committed`: the end of the committed part of this broker's own metadata log. `apply` applies a change of the
+        image to this broker. `give_up` returns when the controller knows that these replicas have lost their records.
+        """
+        self._metadata_log = metadata_log
+        self._cache = cache
+        self._replicas = replicas
+        self._committed = committed
+        self._channel = channel
+        self._peers = peers
+        self._broker_epoch = broker_epoch
+        self._apply = apply
+        self._give_up = give_up
+        self._threads = threads
+        self._broker_id: Final = replicas.config.broker_id
+        self.certain_ends: dict[_Key, int] = {}
+        self._in_doubt: frozenset[_Key] | None = None
+        """None until the metadata is checked."""
+
+    # Notice the restore
+
+    async def log_is_up_to_date(self) -> None:
+        """Wait until this broker's own metadata log has everything that is in the image.
+
+        After a power cut the log may end earlier, while other brokers have sent the rest.
+        """
+        while (self._committed() or 0) <= self._cache.image.offset:  # noqa: ASYNC110 - the image may not change
+            await trio.sleep(_FIRST_PAUSE)
+
+    def is_heir(self) -> bool:
+        """Whether the metadata continues the history that this broker knew. Only then may the broker delete logs."""
+        before = self._metadata_log.note_before
+        return before is not None and self._is_continued(before.end)
+
+    def _is_continued(self, end: EpochOffset) -> bool:
+        """Whether the metadata log still has everything that was committed up to `end`."""
+        if end.offset < self._metadata_log.start_offset:
+            # If this process is also a controller, its snapshots do not change the broker's image.
+            return self._cache.image.log_epochs.then(self._metadata_log.epochs(), end.offset).has(*end)
+        return self._metadata_log.has(end)
+
+    def doubtful(self) -> frozenset[_Key]:
+        """The partitions whose log on this broker may be newer than the metadata."""
+        before = self._metadata_log.note_before
+        hosted = frozenset(state.key for state in self._cache.image.topics.hosted_by(self._broker_id))
+        if before is not None and not self._is_continued(before.end):
+            log.warning(
+                "the controllers' metadata is older than this broker's: they were restored from a backup; until all"
+                " partitions have leaders with the best logs, some cannot be used",
+                committed_before=str(before.end),
+                metadata_offset=self._cache.image.offset,
+            )
+            self._in_doubt = hosted
+            return hosted
+        found = frozenset(self._ahead())
+        if before is not None and before.in_doubt:
+            found = hosted & (found | before.in_doubt)
+            log.warning("still looking for the best logs after the controllers were restored", partitions=len(found))
+        elif found:
+            found = hosted
+        self._in_doubt = found
+        return found
+
+    def _ahead(self) -> Iterator[_Key]:
+        """The partitions whose log has a later leader epoch than the metadata."""
+        for state in self._cache.image.topics.hosted_by(self._broker_id):
+            topic = self._cache.image.topics.by_id[state.topic_id].name
+            found = self._replicas.logs.get(topic, state.index)
+            if found is not None and found.topic_id == state.topic_id and found.latest_epoch > state.leader_epoch:
+                log.warning(
+                    "a log knows a later leader epoch than the controllers' metadata: they were restored from a backup;"
+                    " until all partitions have leaders with the best logs, some cannot be used",
+                    topic=topic,
+                    partition=state.index,
+                    log_epoch=found.latest_epoch,
+                    metadata_epoch=state.leader_epoch,
+                )
+                yield state.key
+
+    async def read_certain_ends(self) -> None:
+        """Read how much of each log is certain. At the first start everything is, which is noted before any change."""
+        noted = await self._threads(lambda: decode(self._metadata_log.read_certain_ends()))
+        if noted is None:
+            logs, topics = self._replicas.logs, self._cache.image.topics
+            noted = {}
+            for state in topics.hosted_by(self._broker_id):
+                found = logs.get(topics.by_id[state.topic_id].name, state.index)
+                noted[state.key] = 0 if found is None else found.log_end_offset
+            await self._threads(partial(self._metadata_log.write_certain_ends, encode(noted)))
+        self.certain_ends = noted
+
+    def write_certain_ends(self) -> None:
+        """Called in a thread at shutdown, when the logs no longer change."""
+        if self._in_doubt is not None:
+            self._metadata_log.write_certain_ends(self._replicas.noted_ends())
+
+    # Notes on disk
+
+    async def run(self) -> None:
+        """Settle the replicas in doubt, and note the committed offset, for ever."""
+        if self._in_doubt:
+            await self._threads(self.write_note)
+            await self._settle()
+        while True:
+            written = self._cache.image.offset
+            await self._threads(self.write_note)
+            await trio.sleep(_WRITE_INTERVAL)
+            await self._cache.wait_until(partial(_is_newer, written))
+
+    def write_note(self) -> None:
+        """Called in a thread."""
+        if self._in_doubt is not None:
+            # This is not the image's offset: the image may have newer metadata from other brokers, and at that offset
+            # this broker's own log may have uncommitted records of an earlier leader.
+            end = self._metadata_log.end_of(self._committed() or 0)
+            self._metadata_log.write_note(CommittedNote(end, self._in_doubt))
+
+    # Settle the replicas in doubt
+
+    async def _settle(self) -> None:
+        """Returns when no replica is in doubt any more."""
+        began, pause, was_patient = trio.current_time(), _FIRST_PAUSE, True
+        while doubtful := [partition for partition in self._replicas if partition.held_back and not partition.error]:
+            is_patient = trio.current_time() < began + self._replicas.config.replica_lag_time_max
+            if was_patient and not is_patient:
+                log.warning(
+                    "partitions cannot be used until more of their replicas are online: the controllers were restored",
+                    partitions=len(doubtful),
+                    first=[f"{partition.topic}-{partition.index}" for partition in doubtful[:_NAMED]],
+                )
+            was_patient = is_patient
+            if not await self._settle_some(doubtful, is_patient):
+                await trio.sleep(pause)
+                pause = min(2 * pause, _LONGEST_PAUSE)
+        self._in_doubt = frozenset()
+        log.warning("all partitions have leaders with the best logs", seconds=round(trio.current_time() - began, 3))
+
+    async def _settle_some(self, doubtful: Sequence[Partition], is_patient: bool) -> bool:
+        """One round. Returns whether it settled any replica."""
+        answers = await self._ask_others(doubtful)
+        topics, believed, outdone, claims = self._cache.image.topics, [], [], []
+        for partition in doubtful:
+            state = topics.partition(*partition.key)
+            if state is None or partition.error:
+                continue
+            own_end, others = _end_of(partition), answers[partition.key]
+            min_isr = min(partition.log.config.min_insync_replicas, len(state.replicas))
+            verdict = judge(state, self._broker_id, own_end, others, min_isr, is_patient=is_patient)
+            if verdict is Verdict.BELIEVE:
+                believed.append(partition)
+            elif verdict is Verdict.BEGIN_ANEW:
+                outdone.append(partition)
+            elif verdict is Verdict.CLAIM:
+                claims.append((state, epoch_to_claim(state, own_end, others)))
+                log.warning(
+                    "claiming a partition",
+                    topic=partition.topic,
+                    partition=partition.index,
+                    log_ends_at=str(own_end),
+                    others={broker_id: str(end or "not in doubt") for broker_id, end in others.items()},
+                )
+        if believed:
+            await self._believe(believed)
+        if claims:
+            await self._claim(claims)
+        if outdone:
+            await self._begin_anew(outdone)
+        return bool(believed or outdone or claims)
+
+    async def _begin_anew(self, outdone: Sequence[Partition]) -> None:
+        """Copy the leaders' logs again, once the controller no longer relies on these replicas."""
+        await self._give_up([partition.key for partition in outdone])
+        for partition in outdone:
+            if partition.error:
+                continue
+            log.warning(
+                "a log is copied again from its leader, because it may differ from the leader's",
+                topic=partition.topic,
+                partition=partition.index,
+                log_ended_at=str(_end_of(partition)),
+            )
+            try:
+                partition.restart_at(0, self._replicas.wall_clock_ms())
+            except StorageError as error:
+                self._replicas.storage_failed(error)
+        await self._believe(outdone)
+
+    async def _believe(self, believed: Sequence[Partition]) -> None:
+        """Take the roles that the metadata names now."""
+        self._in_doubt = (self._in_doubt or frozenset()).difference(partition.key for partition in believed)
+        await self._threads(self.write_note)
+        image = self._cache.image
+        delta = MetadataDelta(image)
+        for partition in believed:
+            partition.held_back = False
+            state = image.topics.partition(*partition.key)
+            if state is not None and not partition.error:
+                delta.replay(state.to_record())
+        if delta.topics:
+            self._apply(image, delta)
+
+    async def _claim(self, claims: Iterable[tuple[PartitionImage, int]]) -> None:
+        """Ask the controller for the leadership. The result comes with the metadata log."""
+        me = AlterPartitionRequest.BrokerState(broker_id=self._broker_id, broker_epoch=self._broker_epoch())
+        topics: dict[bytes, AlterPartitionRequest.TopicData] = {}
+        for state, leader_epoch in claims:
+            topic = topics.setdefault(state.topic_id, AlterPartitionRequest.TopicData(topic_id=state.topic_id))
+            topic.partitions.append(
+                AlterPartitionRequest.PartitionData(
+                    partition_index=state.index,
+                    leader_epoch=leader_epoch,
+                    new_isr_with_epochs=[me],
+                    partition_epoch=state.partition_epoch,
+                )
+            )
+        request = AlterPartitionRequest(
+            broker_id=self._broker_id, broker_epoch=self._broker_epoch(), topics=topics.values()
+        )
+        try:
+            response = cast(AlterPartitionResponse, await self._channel.send(request, _ALTER_PARTITION_VERSION))
+        except ControllerUnavailable as error:
+            log.warning("claims could not be sent", reason=str(error))
+            return
+        errors = [answer.error_code for topic in response.topics for answer in topic.partitions if answer.error_code]
+        for code in {response.error_code, *errors} - {0}:
+            log.info("claims were refused, and are looked at again", error=ErrorCode.of(code).name)
+
+    # The other replicas
+
+    async def _ask_others(self, doubtful: Sequence[Partition]) -> _Answers:
+        """Ask the other available replicas where their logs end."""
+        answers: _Answers = {partition.key: {} for partition in doubtful}
+        by_broker: dict[int, list[Partition]] = defaultdict(list)
+        for partition in doubtful:
+            state = self._cache.image.topics.partition(*partition.key)
+            for broker_id in () if state is None else state.replicas:
+                if broker_id != self._broker_id:
+                    by_broker[broker_id].append(partition)
+        async with trio.open_nursery() as nursery:
+            for broker_id, partitions in by_broker.items():
+                nursery.start_soon(self._ask, broker_id, partitions, answers)
+        return answers
+
+    async def _ask(self, broker_id: int, partitions: Sequence[Partition], answers: _Answers) -> None:
+        """A replica in doubt has no leader epoch, and says so if a request names one."""
+        try:
+            by_epoch = await self._ends(broker_id, partitions, _FIRST_EPOCH)
+            in_doubt = [each for each in partitions if by_epoch.get(each.key) is ErrorCode.UNKNOWN_LEADER_EPOCH]
+            ends = await self._ends(broker_id, in_doubt, _NO_EPOCH) if in_doubt else {}
+        except PeerUnavailable as error:
+            log.info("a replica does not say where its logs end", reason=str(error))
+            return
+        for partition in partitions:
+            first, end = by_epoch.get(partition.key), ends.get(partition.key)
+            if isinstance(end, LogEnd):
+                answers[partition.key][broker_id] = end
+            elif isinstance(first, LogEnd) or first is ErrorCode.FENCED_LEADER_EPOCH:
+                answers[partition.key][broker_id] = None
+
+    async def _ends(
+        self, broker_id: int, partitions: Sequence[Partition], leader_epoch: int
+    ) -> Mapping[_Key, LogEnd | ErrorCode]:
+        topics: dict[str, ListOffsetsRequest.ListOffsetsTopic] = {}
+        for partition in partitions:
+            topic = topics.setdefault(partition.topic, ListOffsetsRequest.ListOffsetsTopic(name=partition.topic))
+            topic.partitions.append(
+                ListOffsetsRequest.ListOffsetsPartition(
+                    partition_index=partition.index, current_leader_epoch=leader_epoch, timestamp=_LATEST
+                )
+            )
+        request = ListOffsetsRequest(replica_id=_ANY_REPLICA, topics=topics.values())
+        response = cast(ListOffsetsResponse, await self._peers.request(broker_id, request))
+        keys = {(partition.topic, partition.index): partition.key for partition in partitions}
+        return {
+            keys[topic.name, answer.partition_index]: (
+                ErrorCode.of(answer.error_code) if answer.error_code else LogEnd(answer.leader_epoch, answer.offset)
+            )
+            for topic in response.topics
+            for answer in topic.partitions
+        }
+
+
+def _is_newer(offset: int, image: MetadataImage) -> bool:
+    return image.offset > offset
+
+
+def _end_of(partition: Partition) -> LogEnd:
+    return LogEnd(partition.log.latest_epoch, partition.log.log_end_offset)

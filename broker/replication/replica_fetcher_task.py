@@ -1,0 +1,454 @@
+"""Follows other brokers: one task and one connection for each leader that this broker fetches from.
+
+Replicas that are not in sync use a second task and connection, with small answers. They may have gigabytes to copy,
+while producers are waiting for the in-sync replicas.
+
+The task drives a `ReplicaFetcher`: it sends the core's requests, applies the outcomes to the logs, and sends the next
+fetch at once. With `flush.messages=1` it first waits until the new records are synced, because the next fetch tells the
+leader that this broker has them.
+
+A fetcher without partitions does not wait long for its last answer. A leader whose host has vanished never closes the
+connection. If it came back and led again, its followers would otherwise still be waiting there.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import nullcontext
+from dataclasses import replace
+from math import inf
+from typing import TYPE_CHECKING, Final, cast
+
+import trio
+
+from barnabas.broker.metadata.lost_leaders import LostLeaders
+from barnabas.broker.replication.replica_fetcher import (
+    Diverged,
+    Failed,
+    Fetched,
+    FetchLimits,
+    Key,
+    OutOfRange,
+    ReplicaFetcher,
+)
+from barnabas.client.network.connection import ClientConnection, ConnectionLost, Reply
+from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
+from barnabas.protocol.messages.fetch import FetchResponse
+from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
+from barnabas.server.listeners.node_connections import NOT_A_NODE, connect_node
+from barnabas.server.logging import get_logger
+from barnabas.storage.disk.disk import StorageError
+
+if TYPE_CHECKING:
+    from barnabas.broker.channels.controller_channel import NodeAddress
+    from barnabas.broker.partitions.partition import Partition
+    from barnabas.broker.replicas.replica_manager import ReplicaManager
+    from barnabas.net.transport import Network
+
+log = get_logger("barnabas.broker.fetcher_task")
+
+_LATEST: Final = -1
+_EARLIEST_LOCAL: Final = -4
+_MIN_RECONNECT: Final = 0.02
+_MAX_RECONNECT: Final = 1.0
+_LAST_ANSWER_SECONDS: Final = 1.0
+_CATCH_UP_BYTES: Final = 1 << 20
+"""The size limit of an answer for replicas that are not in sync, unless its first batch is larger."""
+
+
+class ReplicaFetchers:
+    """All leaders that this broker follows. `nursery` runs a task for each."""
+
+    def __init__(
+        self,
+        manager: ReplicaManager,
+        network: Network,
+        nursery: trio.Nursery,
+        *,
+        address_of: Callable[[int], NodeAddress | None],
+        broker_epoch: Callable[[], int],
+        limits: FetchLimits,
+        lost_leaders: LostLeaders,
+        request_timeout: float = 30.0,
+        connect_timeout: float = 10.0,
+    ) -> None:
+        """`address_of` returns a broker's inter-broker address, if it is known. `lost_leaders` is notified of broken
+        connections. Times are in seconds.
+        """
+        self.manager: Final = manager
+        self.network: Final = network
+        self.address_of: Final = address_of
+        self.broker_epoch: Final = broker_epoch
+        self.limits: Final = limits
+        self.lost_leaders: Final = lost_leaders
+        self.request_timeout: Final = request_timeout
+        self.connect_timeout: Final = connect_timeout
+        self._nursery = nursery
+        self._by_leader: dict[tuple[int, bool], LeaderFetcher] = {}
+        """By leader, and whether they are for replicas in sync."""
+        self._fetched_by: dict[Key, LeaderFetcher] = {}
+
+    def follow(self, partition: Partition) -> None:
+        """See `Fetchers`."""
+        leader_id = partition.leader_id
+        if leader_id < 0 or partition.error:
+            return
+        in_sync = self.manager.config.broker_id in partition.follower.isr
+        fetcher = self._by_leader.get((leader_id, in_sync))
+        if fetcher is None:
+            fetcher = self._by_leader[leader_id, in_sync] = LeaderFetcher(self, leader_id, in_sync=in_sync)
+            self._nursery.start_soon(fetcher.run)
+        self._fetched_by[partition.key] = fetcher
+        fetcher.add(partition)
+
+    def stop(self, partition: Partition) -> None:
+        """See `Fetchers`."""
+        fetcher = self._fetched_by.pop(partition.key, None)
+        if fetcher is not None:
+            fetcher.remove(partition.key)
+
+    def start_moved(self, partition: Partition) -> None:
+        """See `Fetchers`. The leader may need it to add this replica to the ISR, or to answer a DeleteRecords."""
+        fetcher = self._fetched_by.get(partition.key)
+        if fetcher is not None:
+            fetcher.start_moved(partition)
+
+    def stop_all(self) -> None:
+        """Stop all fetching."""
+        for key, fetcher in self._fetched_by.items():
+            fetcher.remove(key)
+        self._fetched_by.clear()
+
+    def retire(self, fetcher: LeaderFetcher) -> None:
+        """The fetcher has nothing left to fetch and ends. A new one is started when it is needed."""
+        del self._by_leader[fetcher.leader_id, fetcher.in_sync]
+
+
+class LeaderFetcher:
+    """Fetches from one leader, and ends when nothing is left to fetch."""
+
+    def __init__(self, fetchers: ReplicaFetchers, leader_id: int, *, in_sync: bool) -> None:
+        self.leader_id: Final = leader_id
+        self.in_sync: Final = in_sync
+        self._fetchers = fetchers
+        self._manager = fetchers.manager
+        limits = fetchers.limits
+        if not in_sync:
+            limits = replace(limits, max_bytes=min(limits.max_bytes, _CATCH_UP_BYTES))
+        self._core = ReplicaFetcher(fetchers.manager.config.broker_id, limits)
+        self._partitions: dict[Key, Partition] = {}
+        self._connection: ClientConnection | None = None
+        self._replies: deque[Reply] = deque()
+        self._changed = trio.Event()
+        self._attempt = trio.CancelScope()
+        self._troubles: set[tuple[str, str]] = set()
+
+    def add(self, partition: Partition) -> None:
+        """Fetch this partition from the end of its log, in its current leader epoch."""
+        replica_log = partition.log
+        self._partitions[partition.key] = partition
+        self._attempt.deadline = inf
+        self._core.add(
+            partition.key,
+            partition.leader_epoch,
+            replica_log.log_end_offset,
+            replica_log.latest_epoch,
+            replica_log.log_start_offset,
+        )
+        self._changed.set()
+        self._nudge()
+
+    def remove(self, key: Key) -> None:
+        """Stop fetching this partition."""
+        self._partitions.pop(key, None)
+        self._core.remove(key)
+        self._changed.set()
+        if not self._partitions:
+            self._attempt.deadline = trio.current_time() + _LAST_ANSWER_SECONDS
+
+    async def run(self) -> None:
+        """Connect, fetch, and reconnect while there is something to fetch."""
+        backoff = _MIN_RECONNECT
+        async with trio.open_nursery() as nursery:
+            while self._partitions:
+                self._attempt = trio.CancelScope()
+                try:
+                    with self._attempt:
+                        self._connection = await self._connect(nursery)
+                        if self._connection is not None:
+                            self._fetchers.lost_leaders.find(self.leader_id)
+                            self._connection.on_close(self._connection_closed)
+                            backoff = _MIN_RECONNECT
+                            await self._fetch(self._connection)
+                except (ConnectionLost, WireError) as error:
+                    self._tell("cannot fetch", str(error))
+                finally:
+                    self._disconnected()
+                if self._partitions:
+                    await trio.sleep(backoff)
+                    backoff = min(backoff * 2, _MAX_RECONNECT)
+            # Nothing can run between the last check and this line, so no partition is added to a fetcher that ends.
+            self._fetchers.retire(self)
+
+    async def _connect(self, nursery: trio.Nursery) -> ClientConnection | None:
+        """A connection to the leader, or None if its address is unknown. ConnectionLost if it does not answer."""
+        address = self._fetchers.address_of(self.leader_id)
+        if address is None:
+            return None
+        return await connect_node(
+            self._fetchers.network,
+            address.host,
+            address.port,
+            f"broker-{self._manager.config.broker_id}-fetcher",
+            nursery=nursery,
+            request_timeout=self._fetchers.request_timeout,
+            connect_timeout=self._fetchers.connect_timeout,
+        )
+
+    def _connection_closed(self, connection: ClientConnection) -> None:
+        if connection is self._connection:  # otherwise this broker closed the connection
+            self._fetchers.lost_leaders.lose(self.leader_id, trio.current_time())
+
+    def _disconnected(self) -> None:
+        connection, self._connection = self._connection, None
+        if connection is not None:
+            connection.close()
+        self._replies.clear()
+        self._core.disconnected()
+
+    # Requests
+
+    async def _fetch(self, connection: ClientConnection) -> None:
+        while self._partitions:
+            self._changed = trio.Event()
+            self._hold_back()
+            await self._sync()
+            request = self._core.next_fetch(self._fetchers.broker_epoch(), trio.current_time())
+            if request is None:
+                await self._wait_for_change()
+                continue
+            self._replies.append(connection.send(request))
+            while self._replies:
+                await self._handle(await self._next_response(), connection)
+
+    def _unsynced(self) -> Iterator[Partition]:
+        """The partitions whose positions the next fetch reports, but whose logs are not synced yet."""
+        for key in self._core.changed:
+            partition = self._partitions[key]
+            if partition.syncs and partition.log.recovery_point < partition.log.log_end_offset:
+                yield partition
+
+    async def _sync(self) -> None:
+        while unsynced := list(self._unsynced()):
+            for partition in unsynced:
+                synced = trio.Event()
+                self._manager.flusher.sync_then(partition, synced.set)
+                await synced.wait()
+
+    async def _wait_for_change(self) -> None:
+        deadline = self._core.next_deadline()
+        with trio.move_on_at(inf if deadline is None else deadline):
+            await self._changed.wait()
+
+    def _nudge(self) -> bool:
+        """Tell the leader about partitions that were added after the fetch that waits there.
+
+        Returns whether there were any.
+        """
+        if self._connection is None or self._connection.closed or len(self._replies) != 1 or any(self._unsynced()):
+            return False
+        self._hold_back()
+        request = self._core.nudge(self._fetchers.broker_epoch(), trio.current_time())
+        if request is None:
+            return False
+        self._replies.append(self._connection.send(request))
+        return True
+
+    async def _next_response(self) -> FetchResponse:
+        """The answer to the oldest request. If a partition's delay ends meanwhile, the leader is told at once."""
+        may_nudge = True
+        while True:
+            deadline = self._core.next_deadline() if may_nudge and len(self._replies) == 1 else None
+            with nullcontext() if deadline is None else trio.move_on_at(deadline):
+                response = await self._replies[0].wait()
+                self._replies.popleft()
+                return cast(FetchResponse, response)
+            may_nudge = self._nudge()
+
+    # Answers
+
+    async def _handle(self, response: FetchResponse, connection: ClientConnection) -> None:
+        core, now_ms = self._core, self._manager.wall_clock_ms()
+        out_of_range: list[OutOfRange] = []
+        outcomes = core.handle_response(response, trio.current_time())
+        if outcomes and not any(isinstance(outcome, Failed) for outcome in outcomes):
+            self._troubles.clear()
+        for outcome in outcomes:
+            partition = self._partitions.get(outcome.key)
+            if isinstance(outcome, Failed):
+                self._report(outcome)
+            elif partition is None:
+                continue  # lost with its disk while the previous outcome was applied
+            elif isinstance(outcome, OutOfRange):
+                out_of_range.append(outcome)
+            else:
+                self._carry_out(partition, outcome, now_ms)
+        if response.error_code:
+            self._tell("fetch refused", ErrorCode.of(response.error_code).name)
+            await trio.sleep(self._fetchers.limits.min_backoff)
+        for outcome in out_of_range:
+            await self._start_anew(outcome, connection)
+
+    def _report(self, failed: Failed) -> None:
+        if failed.error is ErrorCode.FENCED_LEADER_EPOCH:
+            partition = self._partitions.pop(failed.key, None)
+            if partition is not None:
+                self._fetchers.stop(partition)
+        is_refused = failed.error is ErrorCode.TOPIC_AUTHORIZATION_FAILED
+        self._tell("partition cannot be fetched", NOT_A_NODE if is_refused else failed.error.name)
+
+    def _tell(self, event: str, reason: str) -> None:
+        """Log a failure once, not for each partition and attempt. An answer without failures resets this."""
+        if (event, reason) not in self._troubles:
+            self._troubles.add((event, reason))
+            log.info(event, leader=self.leader_id, reason=reason)
+
+    def _carry_out(self, partition: Partition, outcome: Fetched | Diverged, now_ms: int) -> None:
+        """Append or truncate, and note the new end of the log."""
+        replica_log, size = partition.log, 0
+        records = outcome.records if isinstance(outcome, Fetched) else None
+        # A replica without room still follows the leader's start, because that is how it gets room.
+        fits = not records or self._manager.may_replicate(partition, len(records))
+        try:
+            if isinstance(outcome, Diverged):
+                before = replica_log.log_end_offset
+                end = partition.truncate_diverged(outcome.epoch, outcome.end_offset, now_ms)
+                log.info("truncated", topic=partition.topic, partition=partition.index, before=before, end=end)
+            else:
+                result = partition.append_as_follower(records if fits else None, outcome.high_watermark, now_ms)
+                if result is not None:
+                    size = result.size
+                    self._manager.statistics.replication_bytes_in += result.size
+                    self._manager.flusher.appended(partition, now_ms)
+                start = partition.start_as_follower(outcome.log_start_offset)
+                if start > replica_log.log_start_offset:
+                    self._manager.log_starts.move_to(partition, start)
+        except StorageError as error:
+            self._manager.storage_failed(error)
+            self._core.delay(outcome.key, trio.current_time())
+            return
+        except RemoteProtocolError as error:
+            log.warning(
+                "bad records from the leader",
+                leader=self.leader_id,
+                topic=partition.topic,
+                partition=partition.index,
+                reason=str(error),
+            )
+            self._core.delay(outcome.key, trio.current_time())
+            return
+        if not fits:
+            self._core.delay(outcome.key, trio.current_time())
+            return
+        self._core.advanced(
+            outcome.key, replica_log.log_end_offset, replica_log.latest_epoch, replica_log.log_start_offset
+        )
+        if size:
+            self._throttle(partition, size)
+
+    def _throttle(self, partition: Partition, size: int) -> None:
+        """If a throttle applies to the fetched data, wait until it allows more."""
+        if self._manager.config.broker_id in partition.follower.isr:
+            return
+        throttle, now = self._manager.throttles.for_fetching(partition), trio.current_time()
+        if throttle is not None:
+            throttle.transferred(size, now)
+            if (pause := throttle.pause(now)) > 0:
+                self._core.pause(partition.key, now + pause)
+
+    def _hold_back(self) -> None:
+        """Leave out partitions whose throttle still allows nothing."""
+        if self.in_sync:
+            return
+        now = trio.current_time()
+        self._core.end_delays(now)
+        for key in list(self._core.changed):
+            throttle = self._manager.throttles.for_fetching(self._partitions[key])
+            if throttle is not None and (pause := throttle.pause(now)) > 0:
+                self._core.pause(key, now + pause)
+
+    def start_moved(self, partition: Partition) -> None:
+        """See `Fetchers`."""
+        replica_log = partition.log
+        if self._partitions.get(partition.key) is partition and not partition.error:
+            self._core.advanced(
+                partition.key, replica_log.log_end_offset, replica_log.latest_epoch, replica_log.log_start_offset
+            )
+            self._changed.set()
+            self._nudge()
+
+    async def _start_anew(self, outcome: OutOfRange, connection: ClientConnection) -> None:
+        """The leader does not have the offset at this log's end.
+
+        If the leader's log ends earlier, truncate to its end. Otherwise start where the leader's log starts.
+        """
+        partition = self._partitions.get(outcome.key)
+        if partition is None:
+            return
+        latest = await self._leader_offset(connection, partition, outcome, _LATEST)
+        earliest = await self._leader_offset(connection, partition, outcome, _EARLIEST_LOCAL)
+        if self._partitions.get(outcome.key) is not partition or partition.leader_epoch != outcome.leader_epoch:
+            return
+        if latest is None or earliest is None:
+            self._core.delay(outcome.key, trio.current_time())
+            return
+        replica_log, now_ms = partition.log, self._manager.wall_clock_ms()
+        before = replica_log.log_end_offset
+        try:
+            if latest < before:
+                partition.truncate_to(latest, now_ms)
+            elif earliest > before:
+                partition.restart_at(earliest, now_ms)
+        except StorageError as error:
+            self._manager.storage_failed(error)
+            self._core.delay(outcome.key, trio.current_time())
+            return
+        log.warning(
+            "out of the leader's range",
+            topic=partition.topic,
+            partition=partition.index,
+            before=before,
+            end=replica_log.log_end_offset,
+        )
+        self._core.advanced(
+            outcome.key, replica_log.log_end_offset, replica_log.latest_epoch, replica_log.log_start_offset
+        )
+        if replica_log.log_end_offset == before:
+            self._core.delay(outcome.key, trio.current_time())
+
+    async def _leader_offset(
+        self, connection: ClientConnection, partition: Partition, outcome: OutOfRange, timestamp: int
+    ) -> int | None:
+        """The end or the start of the leader's log, or None if it does not answer."""
+        request = ListOffsetsRequest(
+            replica_id=self._manager.config.broker_id,
+            topics=[
+                ListOffsetsRequest.ListOffsetsTopic(
+                    name=partition.topic,
+                    partitions=[
+                        ListOffsetsRequest.ListOffsetsPartition(
+                            partition_index=partition.index,
+                            current_leader_epoch=outcome.leader_epoch,
+                            timestamp=timestamp,
+                        )
+                    ],
+                )
+            ],
+        )
+        response = cast(ListOffsetsResponse, await connection.request(request))
+        for topic in response.topics:
+            for answer in topic.partitions:
+                if not answer.error_code:
+                    return answer.offset
+        return None

@@ -1,0 +1,74 @@
+"""Remembers how much of each log is the same on all replicas, whatever has happened to the controllers since.
+
+After the controllers were restored from a backup, a broker that was down since before the backup notices nothing. It
+may lead and follow in leader epochs that other logs also have, with other records. Later a replica with a better log
+claims the partition (`leader_claims.py`). By their epochs, the two logs would look equal where they differ. So this
+broker first truncates its log to its certain end, and copies the rest from the new leader.
+
+An end is certain if all replicas were in sync after it was reached and before the broker stopped. The ends are noted on
+disk at each orderly stop, and before the first startup completes. After a crash the older ends apply, and more is
+copied.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from math import inf
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+from barnabas.broker.restore.leader_claims import is_claimed
+from barnabas.protocol.types import parse_uuid, uuid_text
+from barnabas.storage.disk.checkpoint import CorruptCheckpoint, format_checkpoint, parse_checkpoint
+
+if TYPE_CHECKING:
+    from barnabas.metadata.topics import PartitionImage
+
+Key: TypeAlias = tuple[bytes, int]
+"""A topic's id, and a partition's index."""
+
+
+class CertainEnds:
+    """The ends of one broker's logs. A core."""
+
+    def __init__(self, broker_id: int) -> None:
+        self._broker_id: Final = broker_id
+        self._ends: dict[Key, float] = {}
+        """Infinity if the whole log is certain. A replica without an entry is new, and none of its log is certain."""
+
+    def begin(self, noted: Mapping[Key, int], in_doubt: Iterable[Key]) -> None:
+        """The broker takes its replicas. Replicas in doubt count as fully certain: claims are based on their logs."""
+        self._ends = {**noted, **dict.fromkeys(in_doubt, inf)}
+
+    def heed(self, state: PartitionImage) -> None:
+        """Note the state that the metadata has for one of the replicas."""
+        if len(state.isr) == len(state.replicas):
+            self._ends[state.topic_id, state.index] = inf
+
+    def cut(self, state: PartitionImage, latest_epoch: int) -> float:
+        """Where to truncate the log before following this leader, or infinity. `latest_epoch` is the log's.
+
+        A replica that the controllers rely on keeps its whole log.
+        """
+        if state.leader < 0 or state.counts_on(self._broker_id) or not is_claimed(state.leader_epoch, latest_epoch):
+            return inf
+        key = (state.topic_id, state.index)
+        end, self._ends[key] = self._ends.get(key, 0), inf
+        return end
+
+    def note(self, log_ends: Mapping[Key, int]) -> bytes:
+        """The note to write for a broker whose logs end at these offsets."""
+        return encode({key: int(min(end, self._ends.get(key, 0))) for key, end in log_ends.items()})
+
+
+def encode(ends: Mapping[Key, int]) -> bytes:
+    """A line for each replica: the topic's id, the partition, and the offset."""
+    return format_checkpoint(f"{uuid_text(topic_id)} {index} {end}" for (topic_id, index), end in ends.items())
+
+
+def decode(data: bytes | None) -> dict[Key, int] | None:
+    """None if there is no note, or a damaged one."""
+    try:
+        lines = None if data is None else parse_checkpoint(data)
+        return None if lines is None else {(parse_uuid(name), int(index)): int(end) for name, index, end in lines}
+    except (CorruptCheckpoint, ValueError):
+        return None

@@ -1,0 +1,137 @@
+"""Puts together the transactions of a broker: coordinators, the markers that they order, and the questions of partition
+leaders. The state machine is imported when it is first needed.
+
+    producer ──► coordinator (`coordinators`) ──► markers (`sender`) ──► leaders of partitions (`write_markers`)
+    producer ──► leader of a partition ──► `verification` ──► `questions` ──► coordinator (`ask_here`)
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final
+
+from barnabas.broker.coordinators.coordinators import Coordinators
+from barnabas.broker.coordinators.kinds import transaction_kind
+from barnabas.broker.transactions.marker_sender import MarkerSender
+from barnabas.broker.transactions.verification import TransactionVerification, VerificationConfig
+from barnabas.broker.transactions.verification_requests import TransactionQuestions
+from barnabas.metadata.features import TRANSACTION_VERSION
+from barnabas.protocol.errors import WireError
+from barnabas.replicated.runtime import Result
+from barnabas.replicated.transactions.marker_queue import NO_LEADER
+
+if TYPE_CHECKING:
+    from barnabas.broker.channels.peer_channels import PeerChannels
+    from barnabas.broker.metadata.cache import MetadataCache
+    from barnabas.broker.produce.producer_ids import ProducerIds
+    from barnabas.broker.replicas.replica_manager import ReplicaManager
+    from barnabas.metadata.delta import MetadataDelta
+    from barnabas.metadata.image import MetadataImage
+    from barnabas.replicated.answers import Waiter
+    from barnabas.replicated.groups.machine import GroupCoordinator
+    from barnabas.replicated.records import TransactionEnd
+    from barnabas.replicated.transactions.machine import TransactionCoordinator
+    from barnabas.replicated.transactions.marker_order import MarkerOrder
+    from barnabas.server.environment import Threads
+    from barnabas.server.settings.settings import Settings
+
+
+class Transactions:
+    """See the module's text."""
+
+    def __init__(
+        self,
+        settings: Settings,
+        cache: MetadataCache,
+        replicas: ReplicaManager,
+        groups: Coordinators[GroupCoordinator],
+        peers: PeerChannels,
+        producer_ids: ProducerIds,
+        *,
+        spawn: Callable[..., None],
+        threads: Threads,
+    ) -> None:
+        """`spawn` runs an async function in the background.
+
+        Set `sender.write_here` and `questions.ask_here` before use. They are handlers of this broker.
+        """
+        self._cache: Final = cache
+        self._groups: Final = groups
+        self.producer_ids: Final = producer_ids
+        broker_id = replicas.config.broker_id
+        self.sender: Final = MarkerSender(
+            broker_id,
+            self._leader_of,
+            peers,
+            background=replicas.background,
+            timers=replicas.timers,
+            clock=replicas.clock,
+            spawn=spawn,
+        )
+        self.sender.complete = self._complete
+        self.coordinators: Final[Coordinators[TransactionCoordinator]] = Coordinators(
+            transaction_kind(
+                settings,
+                self.sender,
+                lambda: cache.image.features.level(TRANSACTION_VERSION),
+                producer_ids.take,
+            ),
+            replicas,
+            spawn=spawn,
+            threads=threads,
+        )
+        self.questions: Final = TransactionQuestions(
+            broker_id, self._coordinator_of, peers, background=replicas.background, spawn=spawn
+        )
+        self.verification: Final = TransactionVerification(
+            self.questions,
+            VerificationConfig(
+                enabled=settings.bool("transaction.partition.verification.enable"),
+                retry_backoff=settings.seconds("add.partitions.to.txn.retry.backoff.ms"),
+                retry_timeout=settings.seconds("add.partitions.to.txn.retry.backoff.max.ms"),
+            ),
+            timers=replicas.timers,
+            clock=replicas.clock,
+            wall_clock_ms=replicas.wall_clock_ms,
+        )
+
+    def apply_delta(self, delta: MetadataDelta, image: MetadataImage) -> None:
+        """The image has changed to `image`, and the replicas and groups on this broker are up to date with it."""
+        self.coordinators.apply_delta(delta, image)
+        self.sender.leaders_changed()
+
+    # Lookups
+
+    def _leader_of(self, topic: str, index: int) -> int | None:
+        """See `LeaderOf`. A partition that is not in the image was deleted, because a coordinator's image has every
+        partition that its log names.
+        """
+        known = self._cache.image.topics.by_name(topic)
+        partition = None if known is None else known.partitions.get(index)
+        return None if partition is None else partition.leader
+
+    def _coordinator_of(self, transactional_id: str) -> int | None:
+        coordinators = self.coordinators
+        leader = self._leader_of(coordinators.topic, coordinators.partition_for(transactional_id))
+        return None if leader == NO_LEADER else leader
+
+    # Messages between the parts
+
+    def _complete(self, order: MarkerOrder, waiter: Waiter) -> None:
+        """Every partition has its marker."""
+        try:
+            shard = self.coordinators.shard_at(order.shard)
+        except WireError as error:
+            waiter.fail(error)
+            return
+        if shard.leader_epoch == order.coordinator_epoch:
+            shard.submit(lambda machine, _, now_ms: machine.handle_markers_written(order, now_ms), waiter)
+
+    def end_in_groups(self, partition: int, end: TransactionEnd, waiter: Waiter) -> None:
+        """See `EndInGroups`."""
+        try:
+            shard = self._groups.shard_at(partition)
+        except WireError as error:
+            waiter.fail(error)
+        else:
+            shard.submit(lambda *_: Result([end], [(waiter, None)]), waiter)

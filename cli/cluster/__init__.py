@@ -1,0 +1,1 @@
+"""`barnabas cluster`, `config`, `disk`, `features` and `quorum`: the cluster as a whole."""

@@ -1,0 +1,164 @@
+"""`barnabas cluster describe|elect-leaders|forget-broker|forget-controller`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Annotated, Any
+
+import typer
+
+from barnabas.cli.arguments.options import AsJson, noun, parse_places
+from barnabas.cli.confirmation import Yes, confirm, named
+from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.session import with_admin
+from barnabas.cli.failures import UsageError
+from barnabas.cli.snapshot import share_of
+from barnabas.cli.terminal.output import Done, show_json, show_outcomes, show_table
+from barnabas.cli.terminal.wrapping import say
+from barnabas.client.admin import Admin, ClusterDescription, TopicDescription
+from barnabas.client.errors import BrokerError
+from barnabas.client.offsets import Place
+from barnabas.protocol.errors import ErrorCode
+
+app = noun("The cluster as a whole.")
+
+
+@app.callback()
+def cluster() -> None:
+    """The cluster as a whole."""
+
+
+@app.command()
+def describe(as_json: AsJson = False, *, access: Access) -> None:
+    """Show the cluster's id and its brokers, with the partitions that each holds and leads."""
+
+    async def fetch(admin: Admin) -> tuple[ClusterDescription, list[TopicDescription]]:
+        return await admin.describe_cluster(), await admin.list_topics()
+
+    description = _facts(*with_admin(access, fetch))
+    if as_json:
+        show_json(description)
+        return
+    say(f"cluster {description['cluster_id']}")
+    columns = ("broker", "listener", "rack", "state", "replicas", "leaders", "not in sync")
+    show_table(columns, ([broker[key] for key in _BROKER_KEYS] for broker in description["brokers"]))
+
+
+@app.command("elect-leaders")
+def elect_leaders(
+    topic: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--topic", metavar="TOPIC[:PARTITION,...]", help="Only these topics or partitions. Can be repeated."
+        ),
+    ] = None,
+    unclean: Annotated[
+        bool,
+        typer.Option(
+            "--unclean", help="Elect an out-of-sync replica if no other can lead. The records that it lacks are lost."
+        ),
+    ] = False,
+    yes: Yes = False,
+    as_json: AsJson = False,
+    *,
+    access: Access,
+) -> None:
+    """Make each partition's preferred replica its leader again. Without --topic, this applies to all partitions."""
+    if unclean and not topic:
+        raise UsageError("--unclean can lose records, so name the partitions: --topic TOPIC:0,2")
+    wanted = parse_places(topic)
+    if unclean:
+        confirm(
+            access,
+            f"Elect out-of-sync leaders for {named('topic', topic or ())}",
+            "The records that they lack are lost.",
+            yes=yes,
+        )
+    elected = with_admin(access, lambda admin: _elect(admin, wanted, unclean=unclean))
+    outcomes: dict[str, Done | BrokerError] = {}
+    for (name, number), error in elected.items():
+        if error is None:
+            outcomes[f"{name}-{number}"] = Done(f"{name}-{number} has a new leader", {"elected": True})
+        elif error.code == ErrorCode.ELECTION_NOT_NEEDED:
+            outcomes[f"{name}-{number}"] = Done(f"{name}-{number} needs no election", {"elected": False})
+        else:
+            outcomes[f"{name}-{number}"] = error
+    if not outcomes and not as_json:
+        say("no partition needs an election")
+        return
+    show_outcomes(outcomes, as_json=as_json)
+
+
+async def _elect(admin: Admin, wanted: dict[str, Sequence[int]], *, unclean: bool) -> dict[Place, BrokerError | None]:
+    """Elect leaders for all partitions, or for these. A topic that does not exist is an error."""
+    places: list[Place] = []
+    for name, found in (await admin.describe_topics(wanted)).items() if wanted else ():
+        if isinstance(found, BrokerError):
+            raise found
+        places += [(name, number) for number in wanted[name] or sorted(found.partitions)]
+    return await admin.elect_leaders(places if wanted else None, unclean=unclean)
+
+
+@app.command("forget-broker")
+def forget_broker(
+    broker: Annotated[int, typer.Argument(metavar="BROKER", min=0, show_default=False)],
+    yes: Yes = False,
+    as_json: AsJson = False,
+    *,
+    access: Access,
+) -> None:
+    """Unregister a broker that has stopped and will not come back."""
+
+    async def forget(admin: Admin) -> None:
+        brokers = (await admin.describe_cluster()).brokers
+        await admin.unregister_broker(broker)
+        if any(each.node.id == broker and not each.fenced for each in brokers):
+            say(
+                f"barnabas: warning: broker {broker} was active. If it is still running, it registers again: stop it, "
+                "and repeat this command",
+                err=True,
+            )
+
+    confirm(access, f"Unregister broker {broker}", "Partitions that only it holds go offline.", yes=yes)
+    with_admin(access, forget)
+    show_outcomes({str(broker): Done(f"unregistered broker {broker}", {"forgotten": True})}, as_json=as_json)
+
+
+@app.command("forget-controller")
+def forget_controller(
+    controller: Annotated[int, typer.Argument(metavar="CONTROLLER", min=0, show_default=False)],
+    yes: Yes = False,
+    as_json: AsJson = False,
+    *,
+    access: Access,
+) -> None:
+    """Unregister a non-voting controller that has stopped and will not come back."""
+
+    async def forget(admin: Admin) -> None:
+        await admin.unregister_controller(controller)
+
+    confirm(access, f"Unregister controller {controller}", "Do this only if it will not come back.", yes=yes)
+    with_admin(access, forget)
+    done = Done(f"unregistered controller {controller}", {"forgotten": True})
+    show_outcomes({str(controller): done}, as_json=as_json)
+
+
+_BROKER_KEYS = ("id", "listener", "rack", "state", "replicas", "leaders", "replicas_not_in_sync")
+
+
+def _facts(cluster: ClusterDescription, topics: list[TopicDescription]) -> dict[str, Any]:
+    partitions = [partition for topic in topics for partition in topic.partitions.values()]
+    shares = [share_of(broker, partitions) for broker in cluster.brokers]
+    brokers = [
+        {
+            "id": share.id,
+            "listener": share.listener,
+            "rack": share.rack,
+            "state": share.state,
+            "replicas": share.replicas,
+            "leaders": share.leaders,
+            "replicas_not_in_sync": share.not_in_sync,
+        }
+        for share in shares
+    ]
+    return {"cluster_id": cluster.cluster_id, "topics": len(topics), "partitions": len(partitions), "brokers": brokers}

@@ -1,0 +1,110 @@
+"""`barnabas features describe|alter|upgrade`: what the cluster may do, by feature and level (KIP-584)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Annotated, Final
+
+import typer
+
+from barnabas.cli.arguments.options import AsJson, noun
+from barnabas.cli.confirmation import Yes, confirm
+from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.session import with_admin
+from barnabas.cli.failures import CommandError, UsageError
+from barnabas.cli.terminal.output import show_json, show_table
+from barnabas.cli.terminal.wrapping import say
+
+if TYPE_CHECKING:
+    from barnabas.client import Admin
+
+_METADATA_VERSION: Final = "metadata.version"
+
+app = noun("Show and change the cluster's features and their levels.")
+
+
+@app.command()
+def describe(as_json: AsJson = False, *, access: Access) -> None:
+    """Show each feature with its current level and the levels that the answering broker supports."""
+    found = with_admin(access, lambda admin: admin.describe_features())
+    if as_json:
+        show_json(
+            [
+                {"name": name, "level": each.level, "lowest": each.lowest, "highest": each.highest}
+                for name, each in found.items()
+            ]
+        )
+        return
+    rows = ((name, each.level, f"{each.lowest} to {each.highest}") for name, each in found.items())
+    show_table(("feature", "level", "supported"), rows)
+
+
+@app.command()
+def alter(
+    changes: Annotated[list[str], typer.Argument(metavar="NAME=LEVEL", show_default=False)],
+    downgrade: Annotated[
+        bool, typer.Option("--downgrade", help="Lower the levels instead of raising them. 0 switches a feature off.")
+    ] = False,
+    validate_only: Annotated[
+        bool, typer.Option("--dry-run", "--validate-only", help="Check the request, but change nothing.")
+    ] = False,
+    yes: Yes = False,
+    as_json: AsJson = False,
+    *,
+    access: Access,
+) -> None:
+    """Raise features to these levels. Either all of them change, or none does."""
+    levels = dict(map(_parse, changes))
+    confirm(access, f"Set {', '.join(changes)}", "Some levels cannot be changed back.", yes=yes or validate_only)
+    with_admin(access, lambda admin: admin.update_features(levels, downgrade=downgrade, validate_only=validate_only))
+    _show(levels, validate_only=validate_only, as_json=as_json)
+
+
+@app.command()
+def upgrade(
+    validate_only: Annotated[
+        bool, typer.Option("--dry-run", "--validate-only", help="Only check that it could be done.")
+    ] = False,
+    yes: Yes = False,
+    as_json: AsJson = False,
+    *,
+    access: Access,
+) -> None:
+    """Raise metadata.version to the newest level, once all nodes run the newer release.
+
+    It cannot be lowered again.
+    """
+
+    async def raise_it(admin: Admin) -> dict[str, int]:
+        brokers = [each.node.id for each in (await admin.describe_cluster()).brokers if not each.fenced]
+        found = [(await admin.describe_features(broker=broker)).get(_METADATA_VERSION) for broker in brokers]
+        # If some brokers have an older release, the cluster refuses the newer brokers' level, and says why.
+        highest = max((each.highest for each in found if each is not None), default=None)
+        if highest is None:
+            raise CommandError("this cluster has no metadata.version: its brokers are older than Apache Kafka 3.3")
+        levels = {_METADATA_VERSION: highest}
+        await admin.update_features(levels, downgrade=False, validate_only=validate_only)
+        return levels
+
+    confirm(
+        access,
+        "Raise metadata.version",
+        "This cannot be undone, and older nodes can no longer join.",
+        yes=yes or validate_only,
+    )
+    _show(with_admin(access, raise_it), validate_only=validate_only, as_json=as_json)
+
+
+def _show(levels: Mapping[str, int], *, validate_only: bool, as_json: bool) -> None:
+    if as_json:
+        show_json([{"name": name, "level": level, "altered": not validate_only} for name, level in levels.items()])
+        return
+    for name, level in levels.items():
+        say(f"feature {name} {'could be' if validate_only else 'is'} at level {level}")
+
+
+def _parse(text: str) -> tuple[str, int]:
+    name, _, level = text.partition("=")
+    if not name or not level.isdecimal():
+        raise UsageError(f"{text!r} is not a feature and a level, such as group.version=1")
+    return name, int(level)

@@ -1,0 +1,1 @@
+"""How a command finds its cluster and logs in: options, properties files and profiles."""

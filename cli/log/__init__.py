@@ -1,0 +1,1 @@
+"""`barnabas log`: the contents of a node's files. It only reads."""

@@ -1,0 +1,31 @@
+"""Removes the secrets from metadata records before a command shows them. People paste dumps into tickets."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from barnabas.metadata.answered import without_password
+from barnabas.metadata.records import ConfigRecord, NoOpRecord, ResourceType, UserScramCredentialRecord
+from barnabas.server.settings.settings import HIDDEN
+
+
+def without_secrets(record: object) -> Any:
+    """The record without passwords, and without the keys against which passwords could be guessed."""
+    match record:
+        case NoOpRecord():
+            return replace(record, answer=without_password(record).answer)
+        case UserScramCredentialRecord():
+            return replace(record, stored_key=b"", server_key=b"")
+        case ConfigRecord(value=str(value)):
+            return replace(record, value=shown_setting(record.resource_type, record.name, value))
+    return record
+
+
+def shown_setting(resource_type: int, name: str, value: str) -> str:
+    """The value, unless DescribeConfigs hides it too."""
+    if resource_type != ResourceType.BROKER:
+        return value
+    from barnabas.broker.dynamic_config import is_secret  # slow to import
+
+    return HIDDEN if is_secret(name) else value

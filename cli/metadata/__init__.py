@@ -1,0 +1,1 @@
+"""`barnabas metadata`: reads, backs up and restores the metadata in a node's files."""

@@ -1,0 +1,206 @@
+"""The backup file of `barnabas metadata backup`, and how it is restored into a controller's directory.
+
+It is a tar file with one snapshot of the metadata, under its usual name, and the cluster's id. All controllers are
+restored from the same file, so their logs begin after the same snapshot. Brokers recognise older metadata by the epochs
+that a snapshot lists (`metadata/log_epochs.py`), and find the best log of each partition.
+"""
+
+from __future__ import annotations
+
+import io
+import os
+import shutil
+import tarfile
+from collections.abc import Iterator
+from contextlib import closing
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+from barnabas.cli.failures import CommandError, UsageError
+from barnabas.cli.metadata.files import FOLDER, MetadataFiles
+from barnabas.metadata.delta import MetadataDelta
+from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
+from barnabas.metadata.records import decode_record, encode_record
+from barnabas.protocol.errors import RemoteProtocolError
+from barnabas.raft.checkpoint import (
+    FIRST,
+    CorruptCheckpoint,
+    checkpoint_name,
+    decode_checkpoint,
+    encode_checkpoint,
+    parse_checkpoint_name,
+)
+from barnabas.raft.log_view import EpochOffset
+from barnabas.raft.voters import VoterSet
+from barnabas.server.quorum.metadata_log import RESTORED_FOLDER
+from barnabas.storage.disk.checkpoint import META_PROPERTIES, MetaProperties
+from barnabas.storage.disk.checkpoint import CorruptCheckpoint as CorruptFile
+from barnabas.storage.disk.log_directory import LOCK_FILE
+from barnabas.storage.disk.real_disk import RealDisk
+
+_CLUSTER: Final = "cluster.id"
+
+
+@dataclass(frozen=True, slots=True)
+class Backup:
+    """The content of the file. `snapshot` ends at `end`."""
+
+    cluster_id: str
+    end: EpochOffset
+    snapshot: bytes
+    voters: VoterSet
+    image: MetadataImage
+
+    @classmethod
+    def take(cls, directory: Path) -> Backup:
+        """The metadata in a node's log directory, even while it runs. Raises UsageError and MetadataRecordError."""
+        owner = owner_of(directory)
+        files = MetadataFiles.find(directory)
+        if owner is None:
+            raise UsageError(f"{directory} has no {META_PROPERTIES}; name the directory of log.dirs with {FOLDER}")
+        facts, image = files.log_facts(), files.image()
+        if facts.voters is None:
+            raise UsageError(f"{directory} does not say who the controllers are; name the directory of a controller")
+        end = EpochOffset(image.epoch, image.offset + 1)
+        image = replace(image, log_epochs=image.log_epochs.then(facts.epochs, end.offset))
+        snapshot = encode_checkpoint(facts.voters, map(encode_record, image.records()), facts.timestamp_ms, end.epoch)
+        return cls(owner.cluster_id, end, snapshot, facts.voters, image)
+
+    @classmethod
+    def read(cls, file: Path) -> Backup:
+        """The content of a file that `write` made. Raises CommandError for any other file."""
+        try:
+            with tarfile.open(file) as members:
+                content = {member.name: _content(members, member) for member in members.getmembers()}
+            [(end, snapshot)] = [(end, data) for name, data in content.items() if (end := parse_checkpoint_name(name))]
+            checkpoint = decode_checkpoint(snapshot)
+            delta = MetadataDelta(EMPTY_IMAGE)
+            for record in checkpoint.records:
+                delta.replay(decode_record(record))
+            if checkpoint.voters is None:
+                raise ValueError("it names no controllers")
+            image = delta.apply(end.offset - 1, end.epoch)
+            return cls(content[_CLUSTER].decode().strip(), end, snapshot, checkpoint.voters, image)
+        except (tarfile.TarError, CorruptCheckpoint, RemoteProtocolError, KeyError, ValueError) as error:
+            raise CommandError(f"{file} is not a whole backup of barnabas metadata backup: {error}") from None
+
+    def write(self, file: Path) -> None:
+        """Replace the file when everything is on disk. Only its owner may read it, because it may contain passwords."""
+        part = file.with_name(f"{file.name}.part")
+        part.unlink(missing_ok=True)
+        with open(os.open(part, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600), "wb") as target:
+            with tarfile.open(fileobj=target, mode="w") as members:
+                for name, data in (
+                    (_CLUSTER, f"{self.cluster_id}\n".encode()),
+                    (checkpoint_name(self.end), self.snapshot),
+                ):
+                    member = tarfile.TarInfo(name)
+                    member.size, member.mode = len(data), 0o600
+                    members.addfile(member, io.BytesIO(data))
+            target.flush()
+            os.fsync(target.fileno())
+        part.replace(file)
+        folder = os.open(file.absolute().parent, os.O_RDONLY)
+        try:
+            os.fsync(folder)
+        finally:
+            os.close(folder)
+
+    def restore(self, directory: Path, node_id: int, *, is_broker: bool) -> Path | None:
+        """Restore this metadata to a stopped controller. Returns the folder with its previous metadata, if it had any.
+
+        After a crash, the same call resumes the restore. Until then the controller may refuse to start.
+        """
+        voter = self.voters.get(node_id)
+        if voter is None:
+            raise CommandError(f"node {node_id} was no controller when the backup was taken")
+        directory.mkdir(parents=True, exist_ok=True)
+        disk = RealDisk(str(directory))
+        with closing(disk.lock(LOCK_FILE)):
+            _claim(disk, MetaProperties(self.cluster_id, node_id, voter.key.directory_id), is_broker=is_broker)
+            shutil.rmtree(directory / RESTORED_FOLDER, ignore_errors=True)
+            disk.make_directory(RESTORED_FOLDER)
+            for name, data in (
+                (checkpoint_name(FIRST), encode_checkpoint(self.voters, (), 0)),
+                (checkpoint_name(self.end), self.snapshot),
+            ):
+                disk.write_file(f"{RESTORED_FOLDER}/{name}", data)
+            before = None
+            if (directory / FOLDER).exists():
+                before = next(name for name in _names_for_the_old() if not (directory / name).exists())
+                disk.rename(FOLDER, before)
+            disk.rename(RESTORED_FOLDER, FOLDER)
+            disk.fsync_directory()
+        return None if before is None else directory / before
+
+
+def losses(backup: MetadataImage, now: MetadataImage) -> Iterator[str]:
+    """The changes that a restore would undo, as lines for people."""
+    then, present = ({topic.id: topic.name for topic in image.topics} for image in (backup, now))
+    created = sorted(name for topic_id, name in present.items() if topic_id not in then)
+    deleted = sorted(name for topic_id, name in then.items() if topic_id not in present)
+    if created:
+        yield f"topics created since, whose records are set aside: {_some(created)}"
+    if deleted:
+        yield f"topics deleted since, which come back without records: {_some(deleted)}"
+    changed = [
+        name
+        for name, part in (
+            ("settings", "configs"),
+            ("users and delegation tokens", "users"),
+            ("ACLs", "acls"),
+            ("quotas", "quotas"),
+            ("feature levels", "features"),
+        )
+        if [*getattr(backup, part).records()] != [*getattr(now, part).records()]
+    ]
+    if changed:
+        yield f"changes since the backup that are undone: {', '.join(changed)}"
+
+
+def owner_of(directory: Path) -> MetaProperties | None:
+    """The node and the cluster that a log directory belongs to. None if it is not formatted."""
+    try:
+        return MetaProperties.from_file((directory / META_PROPERTIES).read_bytes())
+    except FileNotFoundError:
+        return None
+    except CorruptFile as error:
+        raise CommandError(f"{directory / META_PROPERTIES} is damaged: {error}") from None
+
+
+def _claim(disk: RealDisk, wanted: MetaProperties, *, is_broker: bool) -> None:
+    """Check that the directory belongs to this controller. A new one is formatted."""
+    found = owner_of(Path(disk.directory))
+    if found == wanted:
+        return
+    if found is not None:
+        raise CommandError(
+            f"{disk.directory} belongs to node {found.node_id} of cluster {found.cluster_id}, or has another directory "
+            "id than this controller had when the backup was taken; for a new disk, name an empty directory"
+        )
+    if is_broker:
+        raise CommandError(
+            f"{disk.directory} is not formatted. This node is a broker too: under its old id, an empty disk would pass "
+            "for one that has all records. Restore the other controllers, and let this one join them"
+        )
+    disk.write_file(META_PROPERTIES, wanted.to_file())
+
+
+def _names_for_the_old() -> Iterator[str]:
+    """A broker ignores folders of these names."""
+    yield f"{FOLDER}.before-restore"
+    for number in range(2, 1000):
+        yield f"{FOLDER}.before-restore.{number}"
+
+
+def _content(members: tarfile.TarFile, member: tarfile.TarInfo) -> bytes:
+    file = members.extractfile(member)
+    if file is None:
+        raise ValueError(f"{member.name} is not a file")
+    return file.read()
+
+
+def _some(names: list[str], most: int = 10) -> str:
+    rest = len(names) - most
+    return ", ".join(names[:most]) + (f" and {rest} more" if rest > 0 else "")

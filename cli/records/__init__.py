@@ -1,0 +1,1 @@
+"""`barnabas produce` and `barnabas consume`: records as lines."""

@@ -1,0 +1,341 @@
+"""`barnabas consume TOPIC`: records as lines of standard output."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
+from enum import Enum
+from typing import Annotated, Any, Final, Literal
+
+import trio
+import typer
+
+from barnabas.cli.arguments.durations import is_duration, parse_duration
+from barnabas.cli.arguments.options import noun, parse_places
+from barnabas.cli.arguments.times import parse_datetime
+from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.session import find_topic, in_trio, telling
+from barnabas.cli.failures import EXIT_INTERRUPTED, CommandError, UsageError
+from barnabas.cli.records.record_lines import HEADERS_END, LineRecord, TextForm, json_line, parse_separator
+from barnabas.cli.schema.options import Registry
+from barnabas.cli.terminal.progress import Progress, is_watched, progress_bar
+from barnabas.cli.terminal.streams import leave_stdout, write_stdout
+from barnabas.cli.terminal.wrapping import say
+from barnabas.client.consumer import Consumer, Start
+from barnabas.client.consumer.consumer import MAX_RECORDS
+from barnabas.client.consumer.fetcher import ConsumerRecord
+from barnabas.client.deserializer import RecordDeserializer
+from barnabas.client.groups.committed import CommitFailed
+from barnabas.client.offsets import Place
+
+app = noun()
+
+_POSITIONS: Final[dict[str, Literal["earliest", "latest"]]] = {
+    "beginning": "earliest",
+    "end": "latest",
+    # The names that Kafka's console consumer uses.
+    "earliest": "earliest",
+    "latest": "latest",
+}
+
+
+_LOOK_SECONDS: Final = 0.2
+"""How often a member of a group checks whether it has reached the end."""
+
+
+class Isolation(Enum):
+    """Whether the records of open and aborted transactions are read."""
+
+    UNCOMMITTED = "read_uncommitted"
+    COMMITTED = "read_committed"
+
+
+@dataclass(frozen=True, slots=True)
+class Since:
+    """Start at the first record with this timestamp or a later one."""
+
+    ms: int
+
+
+@dataclass(frozen=True, slots=True)
+class Last:
+    """Start this many offsets before the end of each partition."""
+
+    count: int
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """The records to read: from `partitions` (empty: all), from `start` on, and when to stop."""
+
+    topic: str
+    partitions: tuple[int, ...]
+    start: Start | Since | Last
+    follow: bool
+    max_records: int | None
+    patience: float
+    """Seconds to wait for a broker's answer, or for the next record before the end. A longer wait is an error."""
+    group: str | None = None
+    isolation: Isolation = Isolation.UNCOMMITTED
+
+
+@app.command()
+def consume(
+    topic: Annotated[str, typer.Argument(metavar="TOPIC[:PARTITION,...]", show_default=False)],
+    start: Annotated[
+        str,
+        typer.Option(
+            "--from",
+            metavar="beginning|end|OFFSET|TIME|DURATION",
+            help="Where to start: also a time (2026-01-31T12:00:00, default zone UTC), "
+            "how long ago (15m), or the last few of each partition (-10). `end` implies --follow.",
+        ),
+    ] = "beginning",
+    group: Annotated[
+        str | None,
+        typer.Option(
+            "--group",
+            metavar="GROUP",
+            help="Join this group, resume at its offsets, and commit what is printed. "
+            "--from applies to partitions without an offset.",
+        ),
+    ] = None,
+    partition: Annotated[
+        list[int] | None,
+        typer.Option(min=0, metavar="NUMBER", help="Only this partition. Can be repeated. Default: all."),
+    ] = None,
+    follow: Annotated[
+        bool, typer.Option("--follow", "-f", help="At the end, wait for new records until Ctrl-C.")
+    ] = False,
+    max_records: Annotated[
+        int | None, typer.Option(min=1, metavar="NUMBER", help="Stop after this many records.")
+    ] = None,
+    isolation_level: Annotated[
+        Isolation, typer.Option(help="read_committed leaves out the records of open and aborted transactions.")
+    ] = Isolation.UNCOMMITTED,
+    print_key: Annotated[bool, typer.Option("--print-key", help="Print the key and a tab before the value.")] = False,
+    key_separator: Annotated[
+        str | None, typer.Option(metavar="TEXT", help="Print the key and this text before the value.")
+    ] = None,
+    headers: Annotated[
+        bool, typer.Option("--headers", help="Print the headers, NAME=VALUE,..., and a tab before each record.")
+    ] = False,
+    null: Annotated[str, typer.Option(metavar="TEXT", help="Text for a key or value that is null.")] = "null",
+    as_json: Annotated[bool, typer.Option("--json", help="Print each whole record as a line of JSON.")] = False,
+    schema: Annotated[
+        bool, typer.Option("--schema", help="Print values as JSON, decoded with each record's schema.")
+    ] = False,
+    schema_registry: Registry = None,
+    *,
+    access: Access,
+) -> None:
+    """Read records, and print one on each line. Stops at the offsets where the topic ended when the command started."""
+    if as_json and (print_key or key_separator is not None or headers):
+        raise UsageError("--json prints keys and headers anyway; leave out the options for text")
+    follow = follow or _POSITIONS.get(start) == "latest"
+    [(topic, named)] = parse_places([topic], "TOPIC").items()
+    partitions = (*named, *(partition or ()))
+    if group is not None and (partitions or not group):
+        raise UsageError("--group needs a name, and takes no partitions: the group assigns them")
+    source = Source(topic, partitions, _parse_start(start), follow, max_records, access.timeout, group, isolation_level)
+    separator = parse_separator(key_separator) if key_separator is not None else HEADERS_END if print_key else None
+    form = TextForm(separator, headers, null.encode())
+    deserializer = _deserializer(schema, schema_registry, access)
+    interrupted = False
+    try:
+        in_trio(_consume, access, source, deserializer, _json if as_json else lambda record: form.line(_line(record)))
+    except* KeyboardInterrupt:
+        interrupted = True
+    except* BrokenPipeError:
+        leave_stdout()
+    if interrupted and not follow:
+        raise typer.Exit(EXIT_INTERRUPTED)
+
+
+def _deserializer(schema: bool, registry: str | None, access: Access) -> RecordDeserializer[Any] | None:
+    if not schema:
+        if registry is not None:
+            raise UsageError("--registry has no meaning without --schema")
+        return None
+    from barnabas.cli.schema.records import json_deserializer
+
+    return json_deserializer(registry, access)
+
+
+async def _consume(
+    access: Access,
+    source: Source,
+    deserializer: RecordDeserializer[Any] | None,
+    line: Callable[[ConsumerRecord], bytes],
+) -> None:
+    settings: dict[str, Any] = {
+        "request_timeout": access.timeout,
+        "client_id": access.client_id,
+        "isolation_level": source.isolation.value,
+        "value_deserializer": deserializer,
+        **access.security,
+    }
+    group: dict[str, Any] = {} if source.group is None else {"group": source.group, "enable_auto_commit": False}
+    async with (
+        Consumer(access.bootstrap, auto_offset_reset="none", **group, **settings) as consumer,
+        telling(consumer, access),
+    ):
+        if source.group is None:
+            await print_records(consumer, source, line)
+            await _warn_if_past_end(consumer, source)
+            return
+        starts, ends = await _bounds_in_group(consumer, source)
+
+    async def skip_to_start(places: Collection[Place]) -> None:
+        for place in starts.keys() & places:
+            member.seek(*place, max(starts[place], member.position(*place)))
+
+    member: Consumer = Consumer(
+        access.bootstrap,
+        group=source.group,
+        topics=[source.topic],
+        auto_offset_reset="latest" if source.start == "latest" else "earliest",
+        on_assigned=skip_to_start,
+        **settings,
+    )
+    async with member:
+        await _print_as_member(member, source, ends, line)
+
+
+async def _warn_if_past_end(consumer: Consumer, source: Source) -> None:
+    """Otherwise a mistaken offset, such as a time in milliseconds, would look like an empty topic."""
+    if isinstance(source.start, int):
+        end = max((await consumer.offsets(dict.fromkeys(consumer.assignment, "latest"))).values(), default=source.start)
+        if source.start > end:
+            say(f"barnabas: warning: --from {source.start} is past the end of {source.topic}, offset {end}", err=True)
+
+
+async def _bounds_in_group(consumer: Consumer, source: Source) -> tuple[dict[Place, int], dict[Place, int]]:
+    """Where --from puts the partitions that have no committed offset, and where all partitions end now."""
+    places = [(source.topic, number) for number in (await find_topic(consumer.cluster, source.topic)).partitions]
+    ends = await consumer.offsets(dict.fromkeys(places, "latest"))
+    if isinstance(source.start, str):
+        return {}, ends
+    starts = await _offsets(consumer, ends.keys() - await consumer.committed(places), source.start)
+    return {place: min(start, ends[place]) for place, start in starts.items()}, ends
+
+
+async def _print_as_member(
+    member: Consumer, source: Source, ends: Mapping[Place, int], line: Callable[[ConsumerRecord], bytes]
+) -> None:
+    """Print until the end of this member's partitions, or the maximum. Only printed records are committed."""
+    left = math.inf if source.max_records is None else source.max_records
+    progress_at = trio.current_time()
+    while left and (source.follow or not _has_reached(member, ends)):
+        batch = await member.read(int(min(left, MAX_RECORDS)), _LOOK_SECONDS)
+        if batch:
+            await write_stdout(map(line, batch))
+            left -= len(batch)
+        if batch or source.follow or not _has_joined(member):
+            progress_at = trio.current_time()
+        elif trio.current_time() - progress_at > source.patience:
+            if member.assignment:
+                raise _stalled(source)
+            raise CommandError(f"other members of group {source.group} read all partitions; --follow waits for one")
+    if member.assignment:
+        await member.commit()
+
+
+def _has_reached(member: Consumer, ends: Mapping[Place, int]) -> bool:
+    read, places = member.consumed(with_record_in_hand=True), member.assignment
+    return bool(places) and all(read.get(place, -1) >= ends.get(place, 0) for place in places)
+
+
+def _has_joined(member: Consumer) -> bool:
+    try:
+        return member.group_metadata[1].epoch > 0
+    except CommitFailed:
+        return False
+
+
+async def _offsets(consumer: Consumer, places: Collection[Place], start: int | Since | Last) -> dict[Place, int]:
+    """A partition without a record since that time starts at its end."""
+    if isinstance(start, int):
+        return dict.fromkeys(places, start)
+    ends = await consumer.offsets(dict.fromkeys(places, "latest"))
+    if isinstance(start, Last):
+        firsts = await consumer.offsets(dict.fromkeys(places, "earliest"))
+        return {place: max(ends[place] - start.count, firsts[place]) for place in places}
+    found = await consumer.offsets(dict.fromkeys(places, start.ms))
+    return {place: found[place] if found[place] >= 0 else ends[place] for place in places}
+
+
+async def print_records(consumer: Consumer, source: Source, line: Callable[[ConsumerRecord], bytes]) -> None:
+    """Print the records of a source until its end, its maximum, or cancellation."""
+    partitions = source.partitions or sorted((await find_topic(consumer.cluster, source.topic)).partitions)
+    places, start = [(source.topic, partition) for partition in partitions], source.start
+    starts: Mapping[Place, Start] = (
+        await _offsets(consumer, places, start) if isinstance(start, Since | Last) else dict.fromkeys(places, start)
+    )
+    await consumer.assign(starts, stop_at_end=not source.follow)
+    watched = not source.follow and is_watched(prints=True)
+    total = await _count(consumer, source) if watched else 0
+    with progress_bar(source.topic, total, watched=watched) as progress:
+        ended = await _print(consumer, source, line, progress)
+    if not ended:
+        raise _stalled(source)
+
+
+def _stalled(source: Source) -> CommandError:
+    return CommandError(
+        f"no record of {source.topic} arrived for {source.patience:g} s, though its end is not reached; "
+        "`barnabas topic describe` shows whether its partitions have leaders"
+    )
+
+
+async def _print(
+    consumer: Consumer, source: Source, line: Callable[[ConsumerRecord], bytes], progress: Progress
+) -> bool:
+    """Returns True if everything was read, and False if no record arrived for too long."""
+    patience = float("inf") if source.follow else source.patience
+    printed = 0
+    while source.max_records is None or printed < source.max_records:
+        batch: list[ConsumerRecord] | None = None
+        with trio.move_on_after(patience) as scope:
+            batch = await consumer.next_batch()
+        if batch is None:
+            return not scope.cancelled_caught
+        chosen = batch if source.max_records is None else batch[: source.max_records - printed]
+        await write_stdout(map(line, chosen))
+        printed += len(chosen)
+        progress(printed)
+    return True
+
+
+async def _count(consumer: Consumer, source: Source) -> int:
+    """How many records there are to read, assuming that the log has no gaps."""
+    total = sum((await consumer.lag()).values())
+    return total if source.max_records is None else min(total, source.max_records)
+
+
+def _parse_start(text: str) -> Start | Since | Last:
+    if text in _POSITIONS:
+        return _POSITIONS[text]
+    if text.isdecimal():
+        return int(text)
+    if text.startswith("-") and text[1:].isdecimal():
+        return Last(int(text[1:]))
+    if is_duration(text):
+        return Since(max(time.time_ns() // 1_000_000 - parse_duration(text, "--from"), 0))
+    try:
+        return Since(parse_datetime(text, "--from"))
+    except UsageError:
+        raise UsageError(
+            f"--from {text!r} is neither `beginning`, `end`, an offset, a time such as 2026-01-31T12:00:00, "
+            "nor a duration such as 15m"
+        ) from None
+
+
+def _line(record: ConsumerRecord) -> LineRecord:
+    return LineRecord(record.value, record.key, record.headers)
+
+
+def _json(record: ConsumerRecord) -> bytes:
+    return json_line(record.topic, record.partition, record.offset, record.timestamp, _line(record))

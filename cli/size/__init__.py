@@ -1,0 +1,1 @@
+"""`barnabas size`: how large a cluster must be. It needs no cluster."""

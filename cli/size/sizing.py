@@ -1,0 +1,177 @@
+"""How many partitions and brokers, and how much disk and network, a load needs. Pure arithmetic.
+
+With T the bytes produced a second, C the compression ratio, R the replication factor, G the groups that read it all:
+
+    partitions   max(T / what a partition takes, T / what a consumer reads, consumers of one group) x growth
+    stored       T / C x retention x R, and a segment for each replica: only whole segments are deleted
+    disk         stored x growth / fill
+    network in   T / C x growth x R              producers to leaders, leaders to followers
+    network out  T / C x growth x (R - 1 + G)    leaders to followers and to each group
+    brokers      the most that disk, network or the number of replicas asks for, and spare ones, but never fewer than R
+
+Spare brokers are needed because the others take over the work of a broker that is down. Each result carries its formula
+with the numbers filled in, so that the user can check it.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Final
+
+from barnabas.cli.arguments.durations import duration_text
+from barnabas.cli.arguments.quantities import bytes_text
+
+_MS: Final = 1000
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Load:
+    """The load to plan for. In bytes, bytes a second, and ms."""
+
+    bytes_per_second: float
+    """Produced at the peak, before compression."""
+    message_bytes: int
+    retention_ms: int
+    replication: int = 3
+    groups: int = 1
+    """How many groups read everything."""
+    consumers: int = 1
+    """Members of the largest group that should read at the same time."""
+    compression: float = 1.0
+    """Compression ratio: 4 means a quarter of the size."""
+    growth: float = 1.0
+    """The expected load relative to the current one."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Capacity:
+    """The capacity of one partition, consumer or broker. In bytes and bytes a second."""
+
+    partition_bytes_per_second: float
+    consumer_bytes_per_second: float
+    broker_disk_bytes: float
+    broker_network_bytes_per_second: float
+    broker_replicas: int = 4000
+    segment_bytes: int = 1 << 30
+    fill: float = 0.7
+    """The fraction of disk space and network bandwidth that may be used."""
+    spare: int = 1
+    """Brokers that may be down."""
+
+
+@dataclass(frozen=True, slots=True)
+class Figure:
+    """One result: a number, and its formula."""
+
+    value: float
+    formula: str
+
+
+@dataclass(frozen=True, slots=True)
+class Size:
+    """The size that the load needs. Amounts are in bytes, rates in bytes or messages a second, for the whole cluster or
+    for one broker.
+    """
+
+    messages_per_second: Figure
+    partitions: Figure
+    stored: Figure
+    disk: Figure
+    network_in: Figure
+    network_out: Figure
+    brokers: Figure
+    broker_disk: Figure
+    broker_network_in: Figure
+    broker_network_out: Figure
+
+
+def calculate(load: Load, capacity: Capacity) -> Size:
+    """The size of a cluster for this load."""
+    rate = load.bytes_per_second
+    wire = rate * load.growth / load.compression
+    partitions = _partitions(load, capacity)
+    stored = _stored(load, capacity, partitions, wire)
+    disk = Figure(stored.value / capacity.fill, f"{bytes_text(stored.value)} / {capacity.fill:g} filled at most")
+    reads = load.replication - 1 + load.groups
+    network_in = Figure(wire * load.replication, f"{_rate(wire)} written x {load.replication} replicas")
+    network_out = Figure(
+        wire * reads, f"{_rate(wire)} written x ({load.replication - 1} followers + {load.groups} groups)"
+    )
+    brokers = _brokers(load, capacity, partitions, disk, network_in, network_out)
+    left = max(int(brokers.value) - capacity.spare, 1)
+    return Size(
+        Figure(
+            load.bytes_per_second / load.message_bytes,
+            f"{_rate(load.bytes_per_second)} / {bytes_text(load.message_bytes)}",
+        ),
+        partitions,
+        stored,
+        disk,
+        network_in,
+        network_out,
+        brokers,
+        _share(disk, int(brokers.value), "brokers", bytes_text),
+        _share(network_in, left, "brokers that are left", _rate),
+        _share(network_out, left, "brokers that are left", _rate),
+    )
+
+
+def _partitions(load: Load, capacity: Capacity) -> Figure:
+    rate = load.bytes_per_second
+    for_writing = rate / capacity.partition_bytes_per_second
+    for_reading = rate / capacity.consumer_bytes_per_second
+    needed = max(for_writing, for_reading, load.consumers)
+    formula = (
+        f"max({_rate(rate)} / {_rate(capacity.partition_bytes_per_second)} a partition = {for_writing:.3g}, "
+        f"{_rate(rate)} / {_rate(capacity.consumer_bytes_per_second)} a consumer = {for_reading:.3g}, "
+        f"{load.consumers} consumers) x {load.growth:g} growth, rounded up"
+    )
+    return Figure(max(_ceil(needed * load.growth), 1), formula)
+
+
+def _stored(load: Load, capacity: Capacity, partitions: Figure, wire: float) -> Figure:
+    kept = wire * load.retention_ms / _MS * load.replication
+    count, segment = partitions.value, capacity.segment_bytes
+    slack = count * load.replication * segment
+    formula = (
+        f"{_rate(wire)} x {duration_text(load.retention_ms)} x {load.replication} replicas = {bytes_text(kept)}, and "
+        f"{count:g} partitions x {load.replication} replicas x {bytes_text(segment)} a segment = {bytes_text(slack)}"
+    )
+    return Figure(kept + slack, formula)
+
+
+def _brokers(
+    load: Load, capacity: Capacity, partitions: Figure, disk: Figure, network_in: Figure, network_out: Figure
+) -> Figure:
+    usable = capacity.broker_network_bytes_per_second * capacity.fill
+    replicas = partitions.value * load.replication
+    needs = {
+        f"disk {bytes_text(disk.value)} / {bytes_text(capacity.broker_disk_bytes)}": disk.value
+        / capacity.broker_disk_bytes,
+        f"network in {_rate(network_in.value)} / {_rate(usable)}": network_in.value / usable,
+        f"network out {_rate(network_out.value)} / {_rate(usable)}": network_out.value / usable,
+        f"{replicas:g} replicas / {capacity.broker_replicas}": replicas / capacity.broker_replicas,
+    }
+    most = max(_ceil(need) for need in needs.values())
+    formula = (
+        "max("
+        + ", ".join(f"{name} = {need:.3g}" for name, need in needs.items())
+        + f"), rounded up, + {capacity.spare} "
+        f"spare; at least {load.replication}, one for each replica"
+    )
+    return Figure(max(most + capacity.spare, load.replication), formula)
+
+
+def _share(whole: Figure, count: int, of: str, text: Callable[[float], str]) -> Figure:
+    return Figure(whole.value / count, f"{text(whole.value)} / {count} {of}")
+
+
+def _ceil(number: float) -> int:
+    """Round up, but ignore a floating-point error just above a whole number."""
+    return math.ceil(round(number, 9))
+
+
+def _rate(count: float) -> str:
+    return f"{bytes_text(count)}/s"

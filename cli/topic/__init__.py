@@ -1,0 +1,1 @@
+"""`barnabas topic`: topics and their partitions."""

@@ -1,0 +1,1 @@
+"""`barnabas transaction`: transactions, and those that hang."""

@@ -1,0 +1,469 @@
+"""Administration: topics, partitions, configurations, offsets, the quorum.
+
+Most calls take several entities, and return a result or an error for each.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from types import TracebackType
+from typing import TYPE_CHECKING, Final, Self, Unpack
+
+from barnabas.client.admin import topics as topics_admin
+from barnabas.client.admin.one_by_one import for_each
+from barnabas.client.admin_types import (
+    BrokerDisks,
+    ClusterDescription,
+    ConfigValue,
+    CreatedTopic,
+    FeatureLevels,
+    GroupDescription,
+    GroupListing,
+    HangingTransaction,
+    NewTopic,
+    NewValue,
+    OngoingReassignment,
+    PartitionReplicas,
+    ProducerState,
+    QuorumDescription,
+    QuotaEntity,
+    TopicDescription,
+    TransactionDescription,
+    TransactionListing,
+)
+from barnabas.client.arguments.checked import checked_arguments
+from barnabas.client.cluster import Bootstrap, Cluster
+from barnabas.client.errors import BrokerError, ClientError
+from barnabas.client.offsets import ListedOffset, OffsetSpec, Place, list_offsets
+from barnabas.client.security import SecuritySettings, check_not_beside_cluster
+from barnabas.client.settings import settings_of
+from barnabas.client.wrong_loop import TrioClient
+from barnabas.protocol.acls import Acl, AclFilter
+
+if TYPE_CHECKING:
+    from barnabas.client.admin.delegation_tokens import DelegationToken
+    from barnabas.client.groups.committed import OffsetAndMetadata
+
+
+@checked_arguments
+class Admin(TrioClient):
+    """Administers a cluster: `async with Admin(bootstrap) as admin`.
+
+    A call that takes several entities returns a result or an error for each. It raises ClientError if the whole call
+    fails.
+    """
+
+    @settings_of("Admin")
+    def __init__(
+        self,
+        bootstrap: Bootstrap | Cluster,
+        *,
+        client_id: str = "barnabas-admin",
+        timeout: float = 30.0,
+        **security: Unpack[SecuritySettings],
+    ) -> None:
+        """`bootstrap`: host:port, or several in a list or with commas; or an open Cluster, which stays open.
+
+        `timeout`: the limit for each call, in seconds. `security`: TLS and SASL, see SecuritySettings.
+        """
+        self._owned: Final = not isinstance(bootstrap, Cluster)
+        if not isinstance(bootstrap, Cluster):
+            bootstrap = Cluster(bootstrap, client_id=client_id, request_timeout=timeout, **security)
+        else:
+            check_not_beside_cluster(security)
+        self.cluster: Final[Cluster] = bootstrap
+        # The timeout inside requests is shorter than ours, so that the cluster's error can say what took too long.
+        self._timeout_ms: Final = int(self.cluster.request_timeout * 800)
+
+    async def __aenter__(self) -> Self:
+        if self._owned:
+            await self.cluster.__aenter__()
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None
+    ) -> bool | None:
+        return await self.cluster.__aexit__(kind, error, tb) if self._owned else None
+
+    async def describe_cluster(self) -> ClusterDescription:
+        """The brokers, including fenced ones if the cluster can list them."""
+        from barnabas.client.admin import cluster
+
+        return await cluster.describe_cluster(self.cluster)
+
+    async def list_topics(self) -> list[TopicDescription]:
+        """All topics, by name."""
+        return await topics_admin.list_topics(self.cluster)
+
+    async def describe_topics(self, names: Iterable[str]) -> dict[str, TopicDescription | BrokerError]:
+        """Describe these topics. A topic that does not exist has an error."""
+        return await topics_admin.describe_topics(self.cluster, names)
+
+    async def create_topics(
+        self, topics: Iterable[NewTopic], *, validate_only: bool = False
+    ) -> dict[str, CreatedTopic | BrokerError]:
+        """Create topics, or with `validate_only` check whether that would work."""
+        return await topics_admin.create_topics(self.cluster, topics, self._timeout_ms, validate_only=validate_only)
+
+    async def delete_topics(self, names: Iterable[str]) -> dict[str, BrokerError | None]:
+        """Delete topics with all their records."""
+        return await topics_admin.delete_topics(self.cluster, names, self._timeout_ms)
+
+    async def create_partitions(
+        self, totals: Mapping[str, int], *, assignments: Mapping[str, Sequence[Sequence[int]]] | None = None
+    ) -> dict[str, BrokerError | None]:
+        """Increase each topic's partition count to the given total. `assignments` places the new partitions."""
+        return await topics_admin.create_partitions(self.cluster, totals, assignments or {}, self._timeout_ms)
+
+    async def describe_configs(self, kind: int, names: Iterable[str]) -> dict[str, list[ConfigValue] | BrokerError]:
+        """Describe the settings of these resources.
+
+        `kind` is `TOPIC`, `GROUP`, `CLIENT_METRICS` (subscriptions to client metrics) or `BROKER`. Name a broker by its
+        id, or use "" for all brokers.
+        """
+        from barnabas.client.admin import configs
+
+        return await configs.describe_configs(self.cluster, kind, names)
+
+    async def alter_configs(
+        self, kind: int, changes: Mapping[str, Mapping[str, NewValue]], *, validate_only: bool = False
+    ) -> dict[str, BrokerError | None]:
+        """Change the settings of these resources.
+
+        None resets a setting to its default. `Append` and `Subtract` change the items of a list. If one change of a
+        resource fails, none of its changes is made.
+        """
+        from barnabas.client.admin import configs
+
+        return await configs.alter_configs(self.cluster, kind, changes, validate_only=validate_only)
+
+    async def list_offsets(
+        self, points: Mapping[Place, OffsetSpec], *, patience: float = float("inf")
+    ) -> dict[Place, ListedOffset | ClientError]:
+        """Find the offset of "earliest", "latest", "max_timestamp" or a time in ms in each (topic, partition).
+
+        A partition that is not available gets its error after `patience` seconds, or after the client's timeout.
+        """
+        return await list_offsets(self.cluster, points, patience=patience)
+
+    async def delete_records(self, offsets: Mapping[Place, int]) -> dict[Place, int | ClientError]:
+        """Permanently delete the records before these offsets. -1 deletes all records that are readable.
+
+        Returns the new log start offset of each (topic, partition), or its error.
+        """
+        from barnabas.client.admin import records
+
+        return await records.delete_records(self.cluster, offsets, timeout_ms=self._timeout_ms)
+
+    async def list_groups(self, *, states: Iterable[str] = (), types: Iterable[str] = ()) -> list[GroupListing]:
+        """All groups, by name, or those in one of these states and of one of these types."""
+        from barnabas.client.admin import groups as admin
+
+        return await admin.list_groups(self.cluster, states=states, types=types)
+
+    async def describe_groups(self, groups: Iterable[str]) -> dict[str, GroupDescription | ClientError]:
+        """Describe these groups with their members. The error is GROUP_ID_NOT_FOUND if a group does not exist."""
+        from barnabas.client.admin import groups as admin
+
+        return await admin.describe_groups(self.cluster, groups)
+
+    async def group_offsets(self, group: str) -> dict[Place, OffsetAndMetadata]:
+        """All committed offsets of a group, by (topic, partition)."""
+        from barnabas.client.admin import groups as admin
+
+        return await admin.group_offsets(self.cluster, group)
+
+    async def alter_group_offsets(self, group: str, offsets: Mapping[Place, int]) -> dict[Place, BrokerError | None]:
+        """Set the committed offsets of an empty group. Raises CommitFailed if the group has members."""
+        from barnabas.client.admin import groups as admin
+
+        return await admin.alter_group_offsets(self.cluster, group, offsets)
+
+    async def offsets_of_groups(self, groups: Iterable[str]) -> dict[str, dict[Place, OffsetAndMetadata] | ClientError]:
+        """The committed offsets of several groups, each as `group_offsets` returns them."""
+        return await for_each(groups, self.group_offsets)
+
+    async def remove_members(
+        self, group: str, members: Iterable[str] = (), *, instances: Iterable[str] = (), reason: str = ""
+    ) -> dict[str, BrokerError | None]:
+        """Remove members from a group, by member id, or by instance id for static members."""
+        from barnabas.client.admin import groups as admin
+
+        return await admin.remove_members(self.cluster, group, members, instances, reason)
+
+    async def delete_groups(self, groups: Iterable[str]) -> dict[str, ClientError | None]:
+        """Delete groups that have no members now, and their offsets."""
+        from barnabas.client.admin import groups as admin
+
+        return await admin.delete_groups(self.cluster, groups)
+
+    async def delete_group_offsets(self, group: str, places: Iterable[Place]) -> dict[Place, BrokerError | None]:
+        """Delete a group's committed offsets of topics that it is not subscribed to."""
+        from barnabas.client.admin import groups as admin
+
+        return await admin.delete_group_offsets(self.cluster, group, places)
+
+    async def list_transactions(
+        self,
+        *,
+        states: Iterable[str] = (),
+        producer_ids: Iterable[int] = (),
+        longer_than_ms: int = -1,
+        pattern: str | None = None,
+    ) -> list[TransactionListing]:
+        """The transactional ids that pass all filters. `pattern` is in RE2's syntax and must match the whole id."""
+        from barnabas.client.admin import transactions
+
+        return await transactions.list_transactions(
+            self.cluster, states=states, producer_ids=producer_ids, longer_than_ms=longer_than_ms, pattern=pattern
+        )
+
+    async def describe_transactions(
+        self, transactional_ids: Iterable[str]
+    ) -> dict[str, TransactionDescription | ClientError]:
+        """Describe these transactional ids and their current transactions. The error is TRANSACTIONAL_ID_NOT_FOUND for
+        an unknown id.
+        """
+        from barnabas.client.admin import transactions
+
+        return await transactions.describe_transactions(self.cluster, transactional_ids)
+
+    async def describe_producers(self, places: Iterable[Place]) -> dict[Place, list[ProducerState] | ClientError]:
+        """The producers that write to each (topic, partition), as its leader knows them."""
+        from barnabas.client.admin import transactions
+
+        return await transactions.describe_producers(self.cluster, places)
+
+    async def find_hanging_transactions(
+        self, places: Iterable[Place], *, older_than_ms: int, now_ms: int
+    ) -> list[HangingTransaction]:
+        """Find open transactions in these partitions that no coordinator will end, idle for over `older_than_ms`."""
+        from barnabas.client.admin import transactions
+
+        return await transactions.find_hanging(self.cluster, places, older_than_ms=older_than_ms, now_ms=now_ms)
+
+    async def abort_transaction(self, place: Place, producer: ProducerState) -> None:
+        """End a producer's hanging transaction in a partition with an abort marker. Raises BrokerError if the leader
+        refuses.
+        """
+        from barnabas.client.admin import transactions
+
+        await transactions.write_abort(self.cluster, place, producer)
+
+    async def fence_producers(self, transactional_ids: Iterable[str]) -> dict[str, ClientError | None]:
+        """Abort the open transactions of these ids, and fence their producers."""
+        from barnabas.client.admin import transactions
+
+        return await transactions.fence_producers(self.cluster, transactional_ids)
+
+    async def elect_leaders(
+        self, places: Iterable[Place] | None = None, *, unclean: bool = False
+    ) -> dict[Place, BrokerError | None]:
+        """Make the preferred replica the leader of each (topic, partition), by default of all partitions.
+
+        With `unclean`, a partition without a leader gets one that may lack records, and these are lost. The error is
+        ELECTION_NOT_NEEDED if the leader is already the right one.
+        """
+        from barnabas.client.admin import cluster
+
+        return await cluster.elect_leaders(self.cluster, places, unclean=unclean, timeout_ms=self._timeout_ms)
+
+    async def alter_partition_reassignments(
+        self, targets: Mapping[Place, Sequence[int] | None], *, allow_replication_factor_change: bool = True
+    ) -> dict[Place, BrokerError | None]:
+        """Move each (topic, partition) to these brokers, preferred leader first. None cancels a move.
+
+        The call returns when the moves have begun. `list_partition_reassignments` shows which are still in progress.
+        """
+        from barnabas.client.admin.reassignments import alter_reassignments
+
+        allowed = allow_replication_factor_change
+        return await alter_reassignments(
+            self.cluster, targets, allow_replication_factor_change=allowed, timeout_ms=self._timeout_ms
+        )
+
+    async def list_partition_reassignments(
+        self, places: Iterable[Place] | None = None
+    ) -> dict[Place, OngoingReassignment]:
+        """The partitions that are moving now, by default of all topics."""
+        from barnabas.client.admin.reassignments import list_reassignments
+
+        return await list_reassignments(self.cluster, places, timeout_ms=self._timeout_ms)
+
+    async def describe_topic_partitions(
+        self, names: Iterable[str] = (), *, page: int = 2000
+    ) -> dict[str, dict[int, PartitionReplicas] | BrokerError]:
+        """The replicas of these topics' partitions, by default of all topics. Asks for `page` partitions at a time.
+
+        This has more details than `describe_topics`, but needs a newer cluster.
+        """
+        from barnabas.client.admin import cluster
+
+        return await cluster.describe_topic_partitions(self.cluster, names, page)
+
+    async def list_config_resources(self, kinds: Iterable[int] = ()) -> list[tuple[int, str]]:
+        """The kind and name of each resource that has a configuration, by default of all kinds (`TOPIC`, `BROKER`,
+        `GROUP`, `CLIENT_METRICS`).
+        """
+        from barnabas.client.admin import cluster
+
+        return await cluster.list_config_resources(self.cluster, kinds)
+
+    async def describe_features(self, *, broker: int | None = None) -> dict[str, FeatureLevels]:
+        """The cluster's features by name. The supported levels are those of this broker, or of any broker."""
+        from barnabas.client.admin import cluster
+
+        return await cluster.describe_features(self.cluster, broker)
+
+    async def update_features(
+        self, levels: Mapping[str, int], *, downgrade: bool = False, validate_only: bool = False
+    ) -> None:
+        """Raise features to these levels, or lower them with `downgrade` (0 turns one off). Raises BrokerError and
+        changes nothing if one of them cannot be changed.
+        """
+        from barnabas.client.admin import cluster
+
+        await cluster.update_features(
+            self.cluster, levels, downgrade=downgrade, validate_only=validate_only, timeout_ms=self._timeout_ms
+        )
+
+    async def describe_users(self, names: Iterable[str] = ()) -> dict[str, dict[str, int] | BrokerError]:
+        """The SCRAM iteration count of each user, by mechanism. Without `names`, describes all users."""
+        from barnabas.client.admin import users
+
+        return await users.describe_users(self.cluster, names)
+
+    async def set_password(
+        self, user: str, password: str, *, mechanism: str = "SCRAM-SHA-512", iterations: int = 4096
+    ) -> None:
+        """Set or replace a user's SCRAM password. Raises BrokerError if the cluster refuses it."""
+        from barnabas.client.admin import users
+
+        await users.set_password(self.cluster, user, password, mechanism, iterations)
+
+    async def remove_password(self, user: str, *, mechanism: str = "SCRAM-SHA-512") -> None:
+        """Remove a user's password. Open connections stay open. Raises BrokerError if the user has no password."""
+        from barnabas.client.admin import users
+
+        await users.remove_password(self.cluster, user, mechanism)
+
+    async def create_delegation_token(
+        self, *, renewers: Iterable[str] = (), owner: str | None = None, lifetime: float | None = None
+    ) -> DelegationToken:
+        """Create a token that lets a program log in as the token's owner: you, or another user.
+
+        `renewers` may renew it too. After `lifetime` seconds it can no longer be renewed. Raises BrokerError if the
+        cluster refuses the request.
+        """
+        from barnabas.client.admin import delegation_tokens
+
+        return await delegation_tokens.create_delegation_token(self.cluster, renewers, owner, lifetime)
+
+    async def describe_delegation_tokens(self, owners: Iterable[str] | None = None) -> list[DelegationToken]:
+        """The tokens of these owners, or all that you may see."""
+        from barnabas.client.admin import delegation_tokens
+
+        return await delegation_tokens.describe_delegation_tokens(self.cluster, owners)
+
+    async def renew_delegation_token(self, password: str, *, seconds: float | None = None) -> float:
+        """Renew a token. Returns its new expiry time, in seconds since 1970."""
+        from barnabas.client.admin import delegation_tokens
+
+        return await delegation_tokens.renew_delegation_token(self.cluster, password, seconds)
+
+    async def end_delegation_token(self, password: str) -> None:
+        """Expire a token now."""
+        from barnabas.client.admin import delegation_tokens
+
+        await delegation_tokens.end_delegation_token(self.cluster, password)
+
+    async def create_acls(self, acls: Iterable[Acl]) -> dict[Acl, BrokerError | None]:
+        """Allow or deny operations: `[Acl(AclResource.TOPIC, "orders", "User:billing", AclOperation.READ)]`.
+
+        Each ACL gets an error if it is refused. Creating an ACL that already exists is not an error.
+        """
+        from barnabas.client.admin import acls as acls_admin
+
+        return await acls_admin.create_acls(self.cluster, acls)
+
+    async def describe_acls(self, wanted: AclFilter | None = None) -> list[Acl]:
+        """The ACLs that match the filter, by default all. Raises BrokerError if the cluster refuses the request."""
+        from barnabas.client.admin import acls as acls_admin
+
+        return await acls_admin.describe_acls(self.cluster, wanted or AclFilter())
+
+    async def delete_acls(self, wanted: AclFilter) -> list[Acl]:
+        """Delete the ACLs that match the filter, and return them. Raises BrokerError if the cluster refuses it."""
+        from barnabas.client.admin import acls as acls_admin
+
+        return await acls_admin.delete_acls(self.cluster, wanted)
+
+    async def describe_quotas(
+        self, entity: QuotaEntity | None = None, *, exact: bool = False
+    ) -> dict[QuotaEntity, dict[str, float]]:
+        """Describe client quotas, such as `producer_byte_rate`.
+
+        `entity` limits the result to entities that match every name it sets. With `exact`, they must have no other
+        names.
+        """
+        from barnabas.client.admin import quotas
+
+        return await quotas.describe_quotas(self.cluster, entity or QuotaEntity(), exact=exact)
+
+    async def alter_quotas(
+        self, changes: Mapping[QuotaEntity, Mapping[str, float | None]], *, validate_only: bool = False
+    ) -> dict[QuotaEntity, BrokerError | None]:
+        """Set quotas, or remove those whose value is None. The changes to each entity are atomic."""
+        from barnabas.client.admin import quotas
+
+        return await quotas.alter_quotas(self.cluster, changes, validate_only=validate_only)
+
+    async def unregister_broker(self, broker: int) -> None:
+        """Unregister a broker that has stopped and will not come back. Raises BrokerError if that fails."""
+        from barnabas.client.admin import cluster
+
+        await cluster.unregister_broker(self.cluster, broker)
+
+    async def describe_log_dirs(self, brokers: Iterable[int]) -> dict[int, BrokerDisks | ClientError]:
+        """The log directories of these brokers, and the replicas in them."""
+        from barnabas.client.admin import log_dirs
+
+        return await log_dirs.describe_log_dirs(self.cluster, brokers)
+
+    async def move_replicas(self, broker: int, directories: Mapping[Place, str]) -> dict[Place, BrokerError | None]:
+        """Begin to move a broker's replicas to other log directories. `describe_log_dirs` shows their progress."""
+        from barnabas.client.admin import log_dirs
+
+        return await log_dirs.move_replicas(self.cluster, broker, directories)
+
+    async def describe_quorum(self, *, broker: int | None = None) -> QuorumDescription:
+        """The controllers, and the nodes that follow their log. `broker` chooses the broker to ask."""
+        from barnabas.client.admin import cluster
+
+        return await cluster.describe_quorum(self.cluster, broker=broker)
+
+    async def add_raft_voter(self, controller: int, directory_id: str, listeners: Mapping[str, str]) -> None:
+        """Make an observing controller a voter in the quorum. Returns when the change is committed.
+
+        `describe_quorum` shows its `directory_id` among the observers. `listeners`: its addresses as host:port, by the
+        listener's name. Raises BrokerError if the controller cannot be a voter now, and ValueError for an invalid
+        address or id.
+        """
+        from barnabas.client.admin import cluster
+
+        await cluster.add_raft_voter(self.cluster, controller, directory_id, listeners)
+
+    async def remove_raft_voter(self, controller: int, directory_id: str) -> None:
+        """Remove a controller from the quorum's voters. Returns when the change is committed.
+
+        Raises BrokerError if the other voters would have no majority now, and ValueError for an invalid id.
+        """
+        from barnabas.client.admin import cluster
+
+        await cluster.remove_raft_voter(self.cluster, controller, directory_id)
+
+    async def unregister_controller(self, controller: int) -> None:
+        """Unregister a stopped controller that is not a voter and will not return. Raises BrokerError on failure."""
+        from barnabas.client.admin import cluster
+
+        await cluster.unregister_controller(self.cluster, controller)

@@ -1,0 +1,84 @@
+"""Asks brokers for their disks and their clocks."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Mapping
+
+from barnabas.client.admin.one_by_one import for_each
+from barnabas.client.admin_types import BrokerDisks, ClockReading, LogDirectoryDescription, SetAsideLog
+from barnabas.client.cluster import Cluster
+from barnabas.client.errors import BrokerError, ClientError, check
+from barnabas.client.offsets import Place
+from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.log_dirs import LogDirsAnswer, LogDirsQuestion
+from barnabas.protocol.messages.alter_replica_log_dirs import AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse
+
+_NO_ROOM = "The target directory has no room for the replica, or one of the two directories is offline."
+
+
+async def describe_log_dirs(
+    cluster: Cluster, brokers: Iterable[int], *, wall_clock: Callable[[], float] = time.time
+) -> dict[int, BrokerDisks | ClientError]:
+    """Each broker's log directories, with the replicas in them (KIP-113)."""
+
+    async def ask(broker: int) -> BrokerDisks:
+        before = wall_clock()
+        answer = await cluster.ask(LogDirsQuestion(topics=None), LogDirsAnswer, broker=broker)
+        after = wall_clock()
+        check(answer.error_code, f"the log directories of broker {broker}")
+        clock = None
+        if answer.now_ms >= 0:
+            clock = ClockReading(answer.now_ms / 1000 - after, answer.now_ms / 1000 - before)
+        set_aside = [SetAsideLog(each.log_dir, each.folder, each.size) for each in answer.set_aside]
+        rooms = {result.log_dir: room for result, room in zip(answer.results, answer.rooms, strict=False)}
+        return BrokerDisks(
+            [_described(result) for result in answer.results],
+            set_aside,
+            clock,
+            tuple(answer.almost_full),
+            rooms or None,
+        )
+
+    return await for_each(brokers, ask)
+
+
+def _described(result: LogDirsAnswer.DescribeLogDirsResult) -> LogDirectoryDescription:
+    replicas = [((topic.name, p.partition_index), p) for topic in result.topics for p in topic.partitions]
+    return LogDirectoryDescription(
+        result.log_dir,
+        ErrorCode.of(result.error_code).name if result.error_code else None,
+        result.total_bytes,
+        result.usable_bytes,
+        {place: p.partition_size for place, p in replicas if not p.is_future_key},
+        {place: (p.partition_size, p.offset_lag) for place, p in replicas if p.is_future_key},
+        result.is_cordoned,
+    )
+
+
+async def move_replicas(
+    cluster: Cluster, broker: int, directories: Mapping[Place, str]
+) -> dict[Place, BrokerError | None]:
+    """Move a broker's replicas to these log directories (KIP-113). Returns the error for each replica, if any."""
+    new = AlterReplicaLogDirsRequest
+    topics: dict[tuple[str, str], list[int]] = {}
+    for (topic, partition), path in directories.items():
+        topics.setdefault((path, topic), []).append(partition)
+    message = new(
+        dirs=[
+            new.AlterReplicaLogDir(path=path, topics=[new.AlterReplicaLogDirTopic(name=topic, partitions=partitions)])
+            for (path, topic), partitions in topics.items()
+        ]
+    )
+    answer = await cluster.ask(message, AlterReplicaLogDirsResponse, broker=broker)
+    return {
+        (topic.topic_name, p.partition_index): BrokerError(
+            p.error_code,
+            f"{topic.topic_name}-{p.partition_index} on broker {broker}",
+            _NO_ROOM if p.error_code == ErrorCode.KAFKA_STORAGE_ERROR else None,
+        )
+        if p.error_code
+        else None
+        for topic in answer.results
+        for p in topic.partitions
+    }

@@ -1,0 +1,46 @@
+"""Deletes records from the starts of partitions."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from barnabas.client.admin.one_by_one import for_each, only
+from barnabas.client.cluster import Cluster
+from barnabas.client.errors import BrokerError, ClientError
+from barnabas.client.network.connection import ConnectionLost
+from barnabas.client.offsets import Place
+from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.delete_records import DeleteRecordsRequest, DeleteRecordsResponse
+
+_WHY: Final = {int(ErrorCode.POLICY_VIOLATION): "The topic is only compacted (cleanup.policy): no record is deleted."}
+
+
+async def delete_records(
+    cluster: Cluster, offsets: Mapping[Place, int], *, timeout_ms: int
+) -> dict[Place, int | ClientError]:
+    """Delete records before these offsets on all replicas (KIP-107). Returns where each partition's log starts now."""
+
+    async def delete(place: Place) -> int:
+        topic, partition = place
+        new, what = DeleteRecordsRequest, f"{topic}-{partition}"
+        point = new.DeleteRecordsPartition(partition_index=partition, offset=offsets[place])
+        message = new(topics=[new.DeleteRecordsTopic(name=topic, partitions=[point])], timeout_ms=timeout_ms)
+        backoff = cluster.backoff(f"the deletion of records of {what}")
+        while True:
+            leader = await cluster.leader(topic, partition)
+            try:
+                response = await cluster.request(await cluster.to(leader), message, DeleteRecordsResponse)
+            except ConnectionLost as error:
+                await backoff.wait(error)
+                continue
+            answer = only(only(response.topics, what).partitions, what)
+            if not answer.error_code:
+                return answer.low_watermark
+            refusal = BrokerError(answer.error_code, what, _WHY.get(answer.error_code))
+            if not refusal.retriable:
+                raise refusal
+            cluster.view.forget_leader(topic, partition)
+            await backoff.wait(refusal)
+
+    return await for_each(offsets, delete)

@@ -1,0 +1,501 @@
+"""The clients for synchronous code: `with Producer(bootstrap) as producer: producer.send("topic", b"value")`.
+
+Each client runs the trio client in a thread of its own. Names, arguments, results and errors are the same, so
+`barnabas.client` describes them. Any thread may call. Ctrl-C interrupts a call in the main thread, and leaving the
+`with` block closes the client.
+"""
+
+from __future__ import annotations
+
+import atexit
+import logging
+import os
+import sys
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from functools import partial, wraps
+from inspect import isawaitable, iscoroutinefunction
+from typing import TYPE_CHECKING, Any, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, Unpack
+
+import trio
+
+from barnabas.client.admin.admin import Admin as AsyncAdmin
+from barnabas.client.arguments import nouns
+from barnabas.client.arguments.rules import wrong
+from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
+from barnabas.client.blocking.outbox import Outbox, Parcel
+from barnabas.client.consumer.consumer import MAX_RECORDS
+from barnabas.client.consumer.consumer import Consumer as AsyncConsumer
+from barnabas.client.errors import ClientClosed, ClientError
+from barnabas.client.groups.committed import OffsetAndMetadata
+from barnabas.client.groups.member import Generation
+from barnabas.client.offsets import Place
+from barnabas.client.positions import ConsumerRecord
+from barnabas.client.producer.producer import Producer as AsyncProducer
+from barnabas.client.producer.producer_batch import record_size
+from barnabas.client.producer.receipts import Receipt as AsyncReceipt
+from barnabas.client.producer.receipts import RecordMetadata
+from barnabas.client.producer.record_arguments import Headers, as_bytes, destination, header_list
+from barnabas.client.serializer import LookUpFirst, Serializers, serializers
+
+if TYPE_CHECKING:
+    from datetime import datetime
+    from multiprocessing.util import Finalize
+
+    from barnabas.client.blocking.settings import ConsumerSettings, ProducerSettings, ReadK, ReadV, WriteK, WriteV
+    from barnabas.client.cluster import Bootstrap
+else:
+    ReadK, ReadV, WriteK, WriteV = (TypeVar(name) for name in ("ReadK", "ReadV", "WriteK", "WriteV"))
+
+_log: Final = logging.getLogger("barnabas.client")
+P = ParamSpec("P")
+T = TypeVar("T")
+Records = TypeVar("Records", bound=list[Any] | None)
+
+
+def _waits(method: Callable[Concatenate[Any, P], Awaitable[T]]) -> Callable[Concatenate[BlockingClient[Any], P], T]:
+    """The blocking form of a trio client's async method."""
+
+    @wraps(method)
+    def call(self: BlockingClient[Any], /, *arguments: P.args, **named: P.kwargs) -> T:
+        return self._thread.call(lambda client: method(client, *arguments, **named))
+
+    return call
+
+
+def _looks(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[BlockingClient[Any], P], T]:
+    """The blocking form of a trio client's plain method."""
+
+    @wraps(method)
+    def call(self: BlockingClient[Any], /, *arguments: P.args, **named: P.kwargs) -> T:
+        return self._thread.look(lambda client: method(client, *arguments, **named))
+
+    return call
+
+
+class Receipt:
+    """Waits for the acknowledgement of one record."""
+
+    __slots__ = ("_outbox", "_parcel", "_thread")
+
+    def __init__(self, thread: ClientThread[AsyncProducer[Any, Any]], outbox: Outbox, parcel: Parcel) -> None:
+        self._thread: Final = thread
+        self._outbox: Final = outbox
+        self._parcel: Final = parcel
+
+    @property
+    def ended(self) -> bool:
+        """Whether the record has been acknowledged or has failed."""
+        receipt = self._parcel.receipt
+        return self._parcel.error is not None or (receipt is not None and receipt.ended)
+
+    def result(self) -> RecordMetadata:
+        """The same as `wait`."""
+        return self.wait()
+
+    def wait(self) -> RecordMetadata:
+        """Wait until the record is acknowledged. Raises ClientError if it fails."""
+        receipt = self._parcel.receipt
+        if receipt is not None and receipt.ended:
+            return receipt.result()
+
+        async def wait(_: object) -> AsyncReceipt:
+            taken = await self._outbox.receipt(self._parcel)
+            await taken.wait()
+            return taken
+
+        return self._thread.call(wait).result()
+
+
+class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV]):
+    """Takes the arguments of `barnabas.client.Producer`.
+
+    A forked child gets connections of its own when it first uses the producer, unless that has a `transactional_id`.
+    """
+
+    def __init__(self, bootstrap: Bootstrap, **settings: Unpack[ProducerSettings[WriteK, WriteV]]) -> None:
+        others: dict[str, Any] = dict(settings)
+        codecs = [(name, others.pop(name, None)) for name in ("key_serializer", "value_serializer")]
+        of_key, of_value = (None if codec is None else nouns.codec(codec, name) for name, codec in codecs)
+        self._serializers: Final = serializers(of_key, of_value)
+        self._outbox: Outbox
+        self._last_flush: Finalize[None] | None = None
+        self._known: set[tuple[str, int | None]] = set()
+        """Partitions that have accepted records in this transaction. Later records for them need no waiting."""
+        is_transactional = others.get("transactional_id") is not None
+        super().__init__(
+            partial(AsyncProducer, nouns.bootstrap(bootstrap, "bootstrap"), **others),
+            why_not_in_child="two processes cannot share a transactional_id" if is_transactional else None,
+        )
+
+    def _new_thread(self) -> ClientThread[AsyncProducer[Any, Any]]:
+        outbox = Outbox(lambda do: thread.soon(do))
+        thread = ClientThread(self._make, outbox.carry)
+        self._outbox, self._known = outbox, set()
+        return thread
+
+    def open(self) -> Self:
+        """Open the producer without a `with` block. If you do not `close` it, it closes when the program exits."""
+        super().open()
+        atexit.register(self.close)
+        return self
+
+    def _start(self) -> None:
+        """A worker of `multiprocessing` skips Python's exit handlers, and runs only that package's own."""
+        super()._start()
+        if "multiprocessing" in sys.modules:
+            from multiprocessing import parent_process, util
+
+            if parent_process() is not None:
+                self._last_flush = util.Finalize(None, self.flush, exitpriority=0)
+
+    def _before_closing(self, error: BaseException | None) -> None:
+        async def empty_outbox(producer: AsyncProducer[Any, Any]) -> None:
+            with trio.move_on_after(producer._patience_after(error)) as patience:
+                await self._outbox.emptied()
+            if patience.cancelled_caught:
+                _log.warning("the producer closed before it had accepted all records")
+            try:
+                self._outbox.check()
+            except (ClientError, TypeError, ValueError) as refusal:  # the block's own error is on its way out
+                _log.warning("the producer refused a record: %s", refusal)
+
+        if error is None:
+            self._call(_nothing)
+        else:
+            with suppress(ClientClosed):
+                self._thread.call(empty_outbox)
+
+    def _close(self, error: BaseException | None) -> None:
+        atexit.unregister(self.close)
+        if self._last_flush is not None:
+            self._last_flush.cancel()
+        super()._close(error)
+
+    def _call(self, ask: Callable[[AsyncProducer[Any, Any]], Awaitable[T]]) -> T:
+        """Make this call of the client, after everything that was sent before it."""
+
+        async def in_turn(producer: AsyncProducer[Any, Any]) -> T:
+            await self._outbox.emptied()
+            self._outbox.check()
+            return await ask(producer)
+
+        return self._thread.call(in_turn)
+
+    def send(
+        self,
+        topic: str,
+        value: WriteV,
+        *,
+        key: WriteK | None = None,
+        headers: Headers = (),
+        partition: int | None = None,
+        timestamp: int | datetime | None = None,
+    ) -> RecordMetadata:
+        """Send one record and wait until it is acknowledged."""
+        return self.send_soon(topic, value, key=key, headers=headers, partition=partition, timestamp=timestamp).wait()
+
+    def send_soon(
+        self,
+        topic: str,
+        value: WriteV,
+        *,
+        key: WriteK | None = None,
+        headers: Headers = (),
+        partition: int | None = None,
+        timestamp: int | datetime | None = None,
+    ) -> Receipt:
+        """Send one record, and return a receipt at once instead of waiting for the acknowledgement.
+
+        If the record is refused, this call, the receipt or the next call raises the error.
+        """
+        if topic.__class__ is not str or (partition is not None and partition.__class__ is not int):
+            topic, partition = destination(topic, partition)
+        key_bytes: Any = key
+        value_bytes: Any = value
+        if self._serializers is not None:
+            key_bytes, value_bytes = self._serialize(self._serializers, topic, key, value)
+        if key_bytes is not None and key_bytes.__class__ is not bytes:
+            key_bytes = as_bytes(key_bytes, "key", self._serializers)
+        if value_bytes is not None and value_bytes.__class__ is not bytes:
+            value_bytes = as_bytes(value_bytes, "value", self._serializers)
+        pairs = () if headers == () else header_list(headers)
+        size = record_size(key_bytes, value_bytes, pairs)
+        parcel = Parcel(topic, value_bytes, key_bytes, pairs, partition, timestamp, size)
+        thread = self._opened
+        if thread is not None and thread.is_here and (topic, partition) in self._known:
+            try:
+                self._outbox.put(parcel)
+                return Receipt(thread, self._outbox, parcel)
+            except ClientClosed:
+                if thread.pid == os.getpid():
+                    raise
+        return self._send_first(parcel)
+
+    def _send_first(self, parcel: Parcel) -> Receipt:
+        """Wait until the producer has taken the record, so that this call raises what it refuses."""
+        thread = self._thread
+        self._call(lambda producer: self._outbox.take(producer, parcel))
+        if parcel.error is not None:
+            raise parcel.error
+        self._known.add((parcel.topic, parcel.partition))
+        return Receipt(thread, self._outbox, parcel)
+
+    def _serialize(self, by: Serializers, topic: str, key: WriteK | None, value: WriteV) -> tuple[Any, Any]:
+        """Serialize in this thread. Any lookup runs in the client's thread."""
+        try:
+            return by.apply(topic, key, value)
+        except LookUpFirst as missing:
+            first = missing
+        return self._thread.call(lambda _: by.apply_after(first, topic, key, value))
+
+    def flush(self) -> None:
+        """Wait until every record that was sent is acknowledged or has failed."""
+        self._call(lambda producer: producer.flush())
+
+    @contextmanager
+    def transaction(self) -> Iterator[None]:
+        """A transaction that is committed at the end of the block, and aborted if the block fails.
+
+        If the commit raises TimedOut, its outcome is unknown. Call `commit_transaction` until it returns.
+        """
+        self.begin_transaction()
+        try:
+            yield
+            self._call(_nothing)
+        except BaseException:
+            self.abort_transaction()
+            raise
+        self.commit_transaction()
+
+    def begin_transaction(self) -> None:
+        """Begin a transaction. `transaction()` begins and ends it for you."""
+        self._known.clear()
+        self._call(lambda producer: producer.begin_transaction())
+
+    def commit_transaction(self) -> None:
+        """Commit the transaction. After TimedOut, call it again until it returns."""
+        self._call(lambda producer: producer.commit_transaction())
+        self._known.clear()
+
+    def abort_transaction(self) -> None:
+        """Abort the transaction."""
+        self._known.clear()
+
+        async def abort(producer: AsyncProducer[Any, Any]) -> None:
+            await self._outbox.emptied()
+            await producer.abort_transaction()
+
+        self._thread.call(abort)
+
+    def send_offsets(
+        self, consumer: Consumer[Any, Any], offsets: Mapping[Place, int | OffsetAndMetadata] | None = None
+    ) -> None:
+        """Commit the consumer's offsets in the open transaction, by default those of all records that it has read."""
+        if not isinstance(consumer, Consumer):
+            raise wrong(consumer, "consumer", "a blocking Consumer")
+        chosen: Mapping[Place, int | OffsetAndMetadata]
+        try:
+            chosen = consumer.with_epochs(consumer.consumed_in_transaction()) if offsets is None else offsets
+        except ClientError as error:
+            self._thread.look(partial(AsyncProducer._spoil_transaction, error=error))
+            raise
+        self.send_offsets_of(*consumer.group_metadata, chosen)
+        consumer.settle()
+
+    def send_offsets_of(self, group: str, member: Generation, offsets: Mapping[Place, int | OffsetAndMetadata]) -> None:
+        """Like `send_offsets`, for a consumer that runs elsewhere and gave you its `group_metadata`."""
+        self._call(lambda producer: producer.send_offsets_of(group, member, offsets))
+
+
+async def _nothing(_: object) -> None:
+    """Does nothing: a call that only waits for all earlier ones."""
+
+
+class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
+    """Takes the arguments of `barnabas.client.Consumer`. Only one thread at a time may iterate.
+
+    A rebalance callback that is a plain function runs in a thread of its own, and may call the consumer.
+    """
+
+    def __init__(self, bootstrap: Bootstrap, **settings: Unpack[ConsumerSettings[ReadK, ReadV]]) -> None:
+        others: dict[str, Any] = dict(settings)
+        for name in ("on_assigned", "on_revoked", "on_lost"):
+            if callable(callback := others.get(name)) and not iscoroutinefunction(callback):
+                others[name] = partial(_in_own_thread, callback)
+        super().__init__(
+            partial(AsyncConsumer, nouns.bootstrap(bootstrap, "bootstrap"), **others),
+            why_not_in_child="two processes cannot share a consumer's partitions",
+        )
+
+    def close(self) -> None:
+        """Do what the end of the `with` block does. While an exception is being handled, as in `finally`, the current
+        record counts as not processed.
+        """
+        self._close(None if sys.exception() is None else ClientClosed("the consumer was closed after an error"))
+
+    assign = _waits(AsyncConsumer.assign)
+    assign_committed = _waits(AsyncConsumer.assign_committed)
+    position = _looks(AsyncConsumer.position)
+    seek = _looks(AsyncConsumer.seek)
+    pause = _looks(AsyncConsumer.pause)
+    resume = _looks(AsyncConsumer.resume)
+    offsets = _waits(AsyncConsumer.offsets)
+    lag = _waits(AsyncConsumer.lag)
+    commit = _waits(AsyncConsumer.commit)
+    committed = _waits(AsyncConsumer.committed)
+    rewind = _waits(AsyncConsumer.rewind)
+    consumed = _looks(AsyncConsumer.consumed)
+    consumed_in_transaction = _looks(AsyncConsumer.consumed_in_transaction)
+    with_epochs = _looks(AsyncConsumer.with_epochs)
+    settle = _looks(AsyncConsumer.settle)
+
+    @property
+    def assignment(self) -> set[Place]:
+        """The partitions that are read."""
+        return self._thread.look(lambda consumer: consumer.assignment)
+
+    @property
+    def group_metadata(self) -> tuple[str, Generation]:
+        """The group and this consumer's identity in it, which a transaction needs to commit offsets."""
+        return self._thread.look(lambda consumer: consumer.group_metadata)
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> ConsumerRecord[ReadK, ReadV]:
+        """The next record. It comes straight from the trio consumer, which therefore knows the one in hand."""
+        thread = self._opened
+        if thread is None or not thread.is_here:
+            thread = self._thread
+        reading = thread.client._reading
+        while True:
+            try:
+                with thread.turn:
+                    record = next(reading.batch, None)
+            except ClientError:
+                raise
+            except BaseException:  # Ctrl-C, or whatever a signal handler raises, may have ended the batch's generator
+                with suppress(ClientClosed):
+                    thread.look(AsyncConsumer._read_again)
+                raise
+            if record is not None:
+                return record
+            try:
+                thread.call(_next_batch)
+            except StopAsyncIteration:
+                raise StopIteration from None
+
+    def batches(
+        self, max_records: int | None = None, max_wait: float | None = None
+    ) -> Iterator[list[ConsumerRecord[ReadK, ReadV]]]:
+        """Iterate over lists of records, as `barnabas.client.Consumer.batches` does."""
+        return iter(partial(self.next_batch, max_records, max_wait), None)
+
+    def next_batch(
+        self, max_records: int | None = None, max_wait: float | None = None
+    ) -> list[ConsumerRecord[ReadK, ReadV]] | None:
+        """The next list of `batches`, or None at the end of the iteration."""
+        return self._take(lambda consumer: consumer.next_batch(max_records, max_wait))
+
+    def read(self, max_records: int = MAX_RECORDS, max_wait: float = 1.0) -> list[ConsumerRecord[ReadK, ReadV]]:
+        """Up to `max_records` records as soon as there are any. Empty if none arrives within `max_wait` seconds."""
+        return self._take(lambda consumer: consumer.read(max_records, max_wait))
+
+    def _take(self, ask: Callable[[AsyncConsumer[Any, Any]], Awaitable[Records]]) -> Records:
+        """Get a list of records. If the caller is interrupted too late to cancel that, they are read again."""
+        thread = self._thread
+        taken: list[ConsumerRecord[Any, Any]] = []
+
+        async def take(consumer: AsyncConsumer[Any, Any]) -> Records:
+            records = await ask(consumer)
+            if records is not None:
+                taken.extend(records)
+            return records
+
+        try:
+            return thread.call(take)
+        except BaseException:
+            if taken:
+                with suppress(ClientClosed):
+                    thread.look(partial(_give_back, taken))
+            raise
+
+
+def _next_batch(consumer: AsyncConsumer[Any, Any]) -> Awaitable[bool]:
+    return consumer._reading.next_batch()
+
+
+def _give_back(records: list[ConsumerRecord[Any, Any]], consumer: AsyncConsumer[Any, Any]) -> None:
+    firsts = {(record.topic, record.partition): record.offset for record in reversed(records)}
+    for place in firsts.keys() & consumer.assignment:
+        consumer.seek(*place, firsts[place])
+
+
+async def _in_own_thread(callback: Callable[[frozenset[Place]], object], places: frozenset[Place]) -> None:
+    """Call a callback that may block, while heartbeats go on."""
+    (result,) = await trio.to_thread.run_sync(lambda: [callback(places)])  # trio refuses a coroutine as the result
+    if isawaitable(result):
+        await result
+
+
+class Admin(BlockingClient[AsyncAdmin]):
+    """Takes the arguments of `barnabas.client.Admin`. A forked child gets connections of its own."""
+
+    def __init__(self, bootstrap: Bootstrap, **settings: Any) -> None:
+        super().__init__(partial(AsyncAdmin, nouns.bootstrap(bootstrap, "bootstrap"), **settings))
+
+    def call(self, ask: Callable[[AsyncAdmin], Awaitable[T]]) -> T:
+        """Run an async function that takes the trio admin client, and return its result."""
+        return self._thread.call(ask)
+
+    describe_cluster = _waits(AsyncAdmin.describe_cluster)
+    list_topics = _waits(AsyncAdmin.list_topics)
+    describe_topics = _waits(AsyncAdmin.describe_topics)
+    create_topics = _waits(AsyncAdmin.create_topics)
+    delete_topics = _waits(AsyncAdmin.delete_topics)
+    create_partitions = _waits(AsyncAdmin.create_partitions)
+    describe_configs = _waits(AsyncAdmin.describe_configs)
+    alter_configs = _waits(AsyncAdmin.alter_configs)
+    list_offsets = _waits(AsyncAdmin.list_offsets)
+    delete_records = _waits(AsyncAdmin.delete_records)
+    list_groups = _waits(AsyncAdmin.list_groups)
+    describe_groups = _waits(AsyncAdmin.describe_groups)
+    group_offsets = _waits(AsyncAdmin.group_offsets)
+    alter_group_offsets = _waits(AsyncAdmin.alter_group_offsets)
+    offsets_of_groups = _waits(AsyncAdmin.offsets_of_groups)
+    remove_members = _waits(AsyncAdmin.remove_members)
+    delete_groups = _waits(AsyncAdmin.delete_groups)
+    delete_group_offsets = _waits(AsyncAdmin.delete_group_offsets)
+    list_transactions = _waits(AsyncAdmin.list_transactions)
+    describe_transactions = _waits(AsyncAdmin.describe_transactions)
+    describe_producers = _waits(AsyncAdmin.describe_producers)
+    find_hanging_transactions = _waits(AsyncAdmin.find_hanging_transactions)
+    abort_transaction = _waits(AsyncAdmin.abort_transaction)
+    fence_producers = _waits(AsyncAdmin.fence_producers)
+    elect_leaders = _waits(AsyncAdmin.elect_leaders)
+    alter_partition_reassignments = _waits(AsyncAdmin.alter_partition_reassignments)
+    list_partition_reassignments = _waits(AsyncAdmin.list_partition_reassignments)
+    describe_topic_partitions = _waits(AsyncAdmin.describe_topic_partitions)
+    list_config_resources = _waits(AsyncAdmin.list_config_resources)
+    describe_features = _waits(AsyncAdmin.describe_features)
+    update_features = _waits(AsyncAdmin.update_features)
+    describe_users = _waits(AsyncAdmin.describe_users)
+    set_password = _waits(AsyncAdmin.set_password)
+    remove_password = _waits(AsyncAdmin.remove_password)
+    create_delegation_token = _waits(AsyncAdmin.create_delegation_token)
+    describe_delegation_tokens = _waits(AsyncAdmin.describe_delegation_tokens)
+    renew_delegation_token = _waits(AsyncAdmin.renew_delegation_token)
+    end_delegation_token = _waits(AsyncAdmin.end_delegation_token)
+    create_acls = _waits(AsyncAdmin.create_acls)
+    describe_acls = _waits(AsyncAdmin.describe_acls)
+    delete_acls = _waits(AsyncAdmin.delete_acls)
+    describe_quotas = _waits(AsyncAdmin.describe_quotas)
+    alter_quotas = _waits(AsyncAdmin.alter_quotas)
+    unregister_broker = _waits(AsyncAdmin.unregister_broker)
+    describe_log_dirs = _waits(AsyncAdmin.describe_log_dirs)
+    move_replicas = _waits(AsyncAdmin.move_replicas)
+    describe_quorum = _waits(AsyncAdmin.describe_quorum)
+    add_raft_voter = _waits(AsyncAdmin.add_raft_voter)
+    remove_raft_voter = _waits(AsyncAdmin.remove_raft_voter)
+    unregister_controller = _waits(AsyncAdmin.unregister_controller)

@@ -1,0 +1,172 @@
+"""Records on their way from a user's threads to the producer's thread.
+
+Switching threads costs many times more than accepting a record. So the user's threads leave their records here, and the
+producer's thread takes all of them at once. A user that is faster than the producer waits in `put`.
+
+Otherwise `put` takes no lock. Ctrl-C or a signal handler may interrupt it anywhere, and a lock that it held would stop
+the producer's thread.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections import deque
+from collections.abc import Callable, Sequence
+from datetime import datetime
+from typing import Any, Final
+
+import trio
+
+from barnabas.client.errors import ClientClosed
+from barnabas.client.producer.producer import Producer
+from barnabas.client.producer.receipts import Receipt
+from barnabas.protocol.types import Buffer
+
+Headers = Sequence[tuple[str, Buffer | None]]
+
+_MOST_BYTES: Final = 1024 * 1024
+_PER_RECORD: Final = 200
+"""The overhead of each record in the outbox, in bytes."""
+
+
+class Parcel:
+    """A record in the outbox. When the producer has taken it, it has a `receipt` or an `error`."""
+
+    __slots__ = ("error", "headers", "key", "partition", "receipt", "size", "timestamp", "topic", "value")
+
+    def __init__(
+        self,
+        topic: str,
+        value: Any,
+        key: Any,
+        headers: Headers,
+        partition: int | None,
+        timestamp: int | datetime | None,
+        size: int,
+    ) -> None:
+        self.topic = topic
+        self.value = value
+        self.key = key
+        self.headers = headers
+        self.partition = partition
+        self.timestamp = timestamp
+        self.size = size + _PER_RECORD
+        self.receipt: Receipt | None = None
+        self.error: BaseException | None = None
+
+
+class Outbox:
+    """See the module's text."""
+
+    def __init__(self, soon: Callable[[Callable[[], object]], None]) -> None:
+        """`soon` makes a call in the producer's thread."""
+        self._soon: Final = soon
+        self._room: Final = threading.Condition()
+        self._parcels: Final[deque[Parcel]] = deque()
+        self._size = 0
+        """Roughly the bytes of the parcels: threads add to it without a lock."""
+        self._is_woken = False
+        self._closed = False
+        self._arrived = trio.Event()
+        self._carried = trio.Event()
+        self._carrying = False
+        self._refused: Parcel | None = None
+
+    # -- the user's threads --------------------------------------------------------------------------------------
+
+    def put(self, parcel: Parcel) -> None:
+        """Add a record. If an earlier one was refused, and its receipt has not raised the error, this call raises it
+        and does not add the record.
+        """
+        if self._refused is not None:
+            self.check()
+        if self._size + parcel.size > _MOST_BYTES:
+            self._wait_for_room(parcel.size)
+        try:
+            self._size += parcel.size
+            self._parcels.append(parcel)
+            if not self._is_woken:
+                self._is_woken = True
+                self._soon(self._wake)
+        except BaseException:
+            self._is_woken = False
+            raise
+        if self._closed:
+            raise ClientClosed("the producer is closed")
+
+    def _wait_for_room(self, size: int) -> None:
+        with self._room:
+            while self._parcels and self._size + size > _MOST_BYTES and not self._closed:
+                self._soon(self._wake)
+                self._room.wait()
+
+    def check(self) -> None:
+        """Raise the error of a refused record, once."""
+        refused, self._refused = self._refused, None
+        if refused is not None and refused.error is not None:
+            raise refused.error
+
+    # -- the producer's thread -----------------------------------------------------------------------------------
+
+    def _wake(self) -> None:
+        self._arrived.set()
+
+    async def carry(self, producer: Producer[Any, Any]) -> None:
+        """Pass the records to the producer, in order, until cancelled."""
+        try:
+            while True:
+                await self._arrived.wait()
+                self._arrived = trio.Event()
+                self._is_woken, self._carrying, self._size = False, True, 0
+                parcels = [self._parcels.popleft() for _ in range(len(self._parcels))]
+                with self._room:
+                    self._room.notify_all()
+                for parcel in parcels:
+                    await self.take(producer, parcel)
+                    if parcel.error is not None:
+                        self._refused = self._refused or parcel
+                self._carrying = False
+                self._tell()
+        finally:
+            with self._room:
+                self._closed = True
+                self._room.notify_all()
+
+    async def take(self, producer: Producer[Any, Any], parcel: Parcel) -> None:
+        """Pass one record to the producer."""
+        try:
+            parcel.receipt = await producer.send_soon(
+                parcel.topic,
+                parcel.value,
+                key=parcel.key,
+                headers=parcel.headers,
+                partition=parcel.partition,
+                timestamp=parcel.timestamp,
+            )
+        except trio.Cancelled:
+            parcel.error = ClientClosed("the producer was closed before it took the record")
+            raise
+        except Exception as error:  # noqa: BLE001 - raised where the record's receipt is waited for, or by the next call
+            parcel.error = error
+
+    def _tell(self) -> None:
+        self._carried.set()
+        self._carried = trio.Event()
+
+    async def emptied(self) -> None:
+        """Wait until the producer has taken all earlier records."""
+        while self._parcels or self._carrying:
+            self._wake()  # `put` may have been interrupted before it did
+            await self._carried.wait()
+
+    async def receipt(self, parcel: Parcel) -> Receipt:
+        """The producer's receipt. Raises the error if the producer refused the record."""
+        while parcel.receipt is None and parcel.error is None:
+            self._wake()
+            await self._carried.wait()
+        if parcel.error is not None:
+            if self._refused is parcel:
+                self._refused = None
+            raise parcel.error
+        assert parcel.receipt is not None
+        return parcel.receipt

@@ -1,0 +1,324 @@
+"""The batch that a consumer is returning record by record, even while its partition moves to another member.
+
+A record, or a list, counts as consumed only when the user asks for the next one. If a partition must be given up, no
+more of its records are returned, and the rest of the current batch is set aside. The code that takes the partition away
+waits a limited time until the user is done with the current record.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from itertools import islice
+from math import inf
+from typing import Final, Generic
+
+import trio
+
+from barnabas.client.consumer.fetcher import Fetching
+from barnabas.client.deserializer import Deserializer, Interruptible, UndecodableRecord
+from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
+from barnabas.client.groups.handed_out import HandedOut
+from barnabas.client.positions import ConsumerRecord, Cursor, K, Place, Position, V
+
+
+class BatchInHand(Generic[K, V]):
+    """See the module's text. Implements the `Reader` of a membership. Only one task at a time may ask for more."""
+
+    def __init__(
+        self,
+        fetching: Fetching,
+        deserializer: Deserializer[K, V],
+        came_back: Callable[[], None],
+        fetch_more: Callable[[], None],
+    ) -> None:
+        """`came_back` is called when the user asks for more, and `fetch_more` when there is room for more."""
+        self.batch: Iterator[ConsumerRecord[K, V]] = iter(())
+        """The rest of the current batch."""
+        self.handed_out: Final = HandedOut()
+        self.is_open = False
+        self.by_hand = False
+        """Whether the user has assigned the partitions. Only then can the iteration reach an end."""
+        self.subscribed = False
+        self._fetching: Final = fetching
+        self._deserializer: Final = deserializer
+        self._came_back: Final = came_back
+        self._fetch_more: Final = fetch_more
+        self._position: Position | None = None
+        self._cursor = Cursor("", 0, 0)
+        """The cursor that moves with the current records. It is the position's own, unless the log turned out to begin
+        elsewhere.
+        """
+        self._begun_at = 0
+        """The offset at which the current batch began. If the cursor is still there, no record was returned."""
+        self._handed: dict[Position, tuple[Cursor, int]] = {}
+        """The start of the current list in each of its partitions."""
+        self._left = 0
+        """An upper bound on the records left in the current batch. Only counted for lists."""
+        self._put_aside: tuple[Position, Cursor, Iterator[ConsumerRecord[K, V]], int] | None = None
+        self._held: dict[Position, tuple[Position, Cursor, Iterator[ConsumerRecord[K, V]], int]] = {}
+        """The rest of each batch whose partition the user paused halfway through it."""
+        self._leaving: frozenset[Place] = frozenset()
+        self._at_rest = trio.Event()
+        self._arrived = trio.Event()
+        self._failure: ClientError | None = None
+        self._failure_to_come: ClientError | None = None
+        self._undecodable: tuple[Position, Cursor, int] | None = None
+        """The record that `_failure_to_come` is about. It counts as unread until the user gets the error."""
+        self._visits = 0
+        self._waiting = False
+
+    # -- the user ------------------------------------------------------------------------------------------------
+
+    async def next_batch(self, until: float = inf) -> bool:
+        """The user is done with the batch: get the next one. Returns whether there is one by this time (trio's clock).
+        Raises ClientError, and StopAsyncIteration if there will be no more.
+        """
+        self._done()
+        await trio.lowlevel.checkpoint()
+        self._visits += 1
+        self._came_back()
+        self._waiting = True
+        try:
+            return await self._find_batch(until)
+        finally:
+            self._waiting = False
+
+    async def take_batch(self) -> list[ConsumerRecord[K, V]]:
+        """The rest of the current batch, or the next one. May be empty."""
+        if self._position is None or self._handed:
+            await self.next_batch()
+        records: list[ConsumerRecord[K, V]] = []
+        self._hand_out(records, None)
+        return records
+
+    async def take(self, most: int, wait: float, until: float = inf) -> list[ConsumerRecord[K, V]]:
+        """At most this many records of all partitions, within `wait` seconds after the first one. Empty if none has
+        arrived by `until` (trio's clock).
+
+        The records are only taken at the end, so a caller that is cancelled loses none.
+        """
+        if (self._position is None or self._handed) and not await self.next_batch(until):
+            return []
+        deadline = trio.current_time() + wait
+        self._waiting = True
+        try:
+            while self._is_worth_waiting(most) and trio.current_time() < deadline:
+                self._arrived = trio.Event()
+                self._fetch_more()
+                with trio.move_on_at(deadline):
+                    await self._arrived.wait()
+        finally:
+            self._waiting = False
+        records: list[ConsumerRecord[K, V]] = []
+        self._hand_out(records, most)
+        while len(records) < most and self._failure_to_come is None:
+            try:
+                if not self._find():
+                    break
+            except (ClientError, StopAsyncIteration) as error:
+                if isinstance(error, ClientError):
+                    self._failure_to_come = error
+                break
+            self._hand_out(records, most)
+        return records
+
+    def _is_worth_waiting(self, most: int) -> bool:
+        fetching = self._fetching
+        done = not self.is_open or self._leaving or fetching.is_full or (self.by_hand and fetching.finished)
+        return not done and self._left + fetching.available < most
+
+    def _hand_out(self, records: list[ConsumerRecord[K, V]], most: int | None) -> None:
+        """Add the rest of the current batch if there is room. Records that do not fit are kept for later."""
+        assert self._position is not None
+        position, cursor, start, before = self._position, self._cursor, self._cursor.offset, len(records)
+        try:
+            records.extend(self.batch if most is None else islice(self.batch, most - len(records)))
+        except ClientError as error:
+            if not records:
+                raise
+            self._failure_to_come = error
+            if isinstance(error, UndecodableRecord):
+                cursor.offset = error.record.offset
+                self._undecodable = (position, cursor, cursor.offset)
+        if len(records) == most or self._failure_to_come is not None or _waits(self.batch):
+            self._put_aside = (position, cursor, self.batch, max(self._left - len(records) + before, 0))
+        self.batch = iter(())
+        self._handed.setdefault(position, (cursor, start))
+
+    def _done(self) -> None:
+        if self._position is not None and _waits(self.batch):
+            self._put_aside, self.batch = (self._position, self._cursor, self.batch, self._left), iter(())
+        self._position, self._handed = None, {}
+        self._at_rest.set()
+        error, self._failure_to_come = self._failure_to_come, None
+        undecodable, self._undecodable = self._undecodable, None
+        if undecodable is not None:
+            position, cursor, offset = undecodable
+            if not self._is_still_read(position):
+                return
+            # The user now has this record in hand, in the form of its error.
+            cursor.offset = offset + 1
+            self._position, self._handed = position, {position: (cursor, offset)}
+            self.handed_out.add(position.place)
+        if error is not None:
+            raise error
+
+    async def _find_batch(self, until: float) -> bool:
+        while True:
+            self._arrived = trio.Event()
+            await self._look_up(until)
+            if self._find():
+                return True
+            if trio.current_time() >= until:
+                return False
+            with trio.move_on_at(until):
+                await self._arrived.wait()
+
+    async def _look_up(self, until: float) -> None:
+        """If the batch that was put aside has ended early, look up what its next record needs."""
+        if self._put_aside is None or not self._is_still_read(self._put_aside[0]):
+            self._put_aside = None
+        elif isinstance(batch := self._put_aside[2], Interruptible):
+            with trio.move_on_at(until):
+                await batch.look_up()
+
+    def _is_still_read(self, position: Position) -> bool:
+        return self._fetching.reads(position) and position.place not in self._leaving
+
+    def _find(self) -> bool:
+        """Whether there is a current batch after this call. StopAsyncIteration if there will be no more."""
+        if not self.is_open:
+            raise ClientClosed("the consumer is not open: use it inside its `async with` block")
+        if self._failure is not None:
+            raise self._failure.again()
+        if not self.by_hand and not self.subscribed:
+            raise ConfigurationError("nothing to read: subscribe to topics or assign partitions first")
+        while self._put_aside is not None or (self._held and self._take_up_held()):
+            if self._go_on_with_put_aside():
+                return True
+            if self._put_aside is not None:
+                return False
+        buffered = self._fetching.buffered
+        found = self._fetching.next_batch()
+        if self._fetching.buffered < buffered:
+            self._fetch_more()
+        if found is not None:
+            self._position, batch = found
+            self._cursor, self._left = self._position.cursor, self._fetching.last_count
+            self._begun_at = self._cursor.offset
+            self.handed_out.add(self._position.place)
+            self.batch = self._deserializer.apply(batch, self._cursor)
+            return True
+        if self.by_hand and self._fetching.finished:
+            raise StopAsyncIteration
+        return False
+
+    def _go_on_with_put_aside(self) -> bool:
+        if self._put_aside is None or _waits(self._put_aside[2]):
+            return False
+        (position, cursor, batch, left), self._put_aside = self._put_aside, None
+        if not self._is_still_read(position):
+            return False
+        self._position, self._cursor, self.batch, self._left = position, cursor, batch, left
+        self._begun_at = cursor.offset
+        return True
+
+    def hold_paused(self) -> None:
+        """Keep the rest of a paused partition's batch until the partition is resumed."""
+        if self._put_aside is not None and self._put_aside[0].paused:
+            self._held.setdefault(self._put_aside[0], self._put_aside)
+            self._put_aside = None
+        if self._position is not None and self._position.paused and not self._handed:
+            self._held.setdefault(self._position, (self._position, self._cursor, self.batch, self._left))
+            self.batch = iter(())
+
+    def _take_up_held(self) -> bool:
+        """Make a resumed partition's batch the next one. Returns whether there is one."""
+        self._held = {position: rest for position, rest in self._held.items() if self._fetching.reads(position)}
+        resumed = next((position for position in self._held if not position.paused), None)
+        if resumed is not None:
+            self._put_aside = self._held.pop(resumed)
+            self._arrived.set()  # its next record may need a lookup
+        return resumed is not None
+
+    @property
+    def current(self) -> Position | None:
+        """The partition of the current batch."""
+        return self._position
+
+    def drop(self, topic: str, partition: int) -> None:
+        """Drop the current records of this partition, because the user wants to continue from another offset."""
+        if self._position is not None and self._position.place == (topic, partition):
+            self.batch = iter(())
+
+    # -- calls that wake the user ------------------------------------------------------------------------------------
+
+    def something_arrived(self) -> None:
+        """There may be something to read."""
+        self._arrived.set()
+
+    def close(self) -> None:
+        """Return no more records."""
+        self.is_open = False
+        self.batch = iter(())
+        self._arrived.set()
+        self._at_rest.set()
+
+    # -- its membership (`Reader`) -------------------------------------------------------------------------------
+
+    @property
+    def leaving(self) -> frozenset[Place]:
+        """The partitions that are being given up."""
+        return self._leaving
+
+    async def rest(self, places: frozenset[Place], patience: float) -> None:
+        """See `Reader`."""
+        self._leaving = places
+        self._fetching.pause(places, paused=True)
+        position = self._position
+        in_hand = {each.place for each in self._handed} if position is None or self._handed else {position.place}
+        if position is None or not in_hand & places:
+            self.handed_out.gone(places)
+            return
+        self._at_rest = trio.Event()
+        if self._put_aside is None:
+            self._put_aside, self.batch = (position, self._cursor, self.batch, self._left), iter(())
+        with trio.move_on_after(patience):
+            await self._at_rest.wait()
+        self.handed_out.gone(places)
+
+    def consumed(self, *, with_record_in_hand: bool) -> dict[Place, int]:
+        """See `Reader`."""
+        offsets, in_hand = self._fetching.offsets, self._handed
+        if self._position is not None and not in_hand:
+            offset = self._cursor.offset
+            in_hand = {self._position: (self._cursor, offset - 1 if offset > self._begun_at else offset)}
+        for position, (cursor, start) in in_hand.items():
+            done = cursor.offset if with_record_in_hand else start
+            if not self._fetching.reads(position):
+                continue  # its partition was lost, even if it came back, or is now read from another place
+            if position.cursor is not cursor:  # the log was reset, and the current records are not done yet
+                done = min(done, offsets.get(position.place, done))
+            offsets[position.place] = done
+        return offsets
+
+    @property
+    def progress(self) -> object:
+        """See `Reader`."""
+        return None if self._waiting else (self._visits, 0 if self._position is None else self._cursor.offset)
+
+    def fetch_more(self) -> None:
+        """See `Reader`."""
+        self._leaving = frozenset()
+        self._fetch_more()
+        self.something_arrived()  # a partition may have no offset to start from
+
+    def fail(self, error: ClientError) -> None:
+        """See `Reader`."""
+        self._failure = error
+        self.something_arrived()
+
+
+def _waits(batch: Iterator[ConsumerRecord[K, V]]) -> bool:
+    """Whether the batch has more records that are waiting for a lookup."""
+    return isinstance(batch, Interruptible) and batch.is_waiting

@@ -1,0 +1,289 @@
+"""Fetches records from the leaders before the user asks for them: the shell of `fetching`."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Final
+
+import trio
+
+from barnabas.client.cluster import LAST_VERSION_WITH_NAMES, Cluster
+from barnabas.client.consumer.fetch_session import SESSION_ERRORS, FetchPlan, FetchSession, PartitionKey, Wanted
+from barnabas.client.consumer.fetcher import Fetching, OffsetReset, Place, Position
+from barnabas.client.consumer.leader_epochs import LastRead, ask_where_epochs_end
+from barnabas.client.errors import ClientError
+from barnabas.client.metadata import Node, nodes_of
+from barnabas.client.network.connection import ConnectionLost
+from barnabas.client.offsets import ListedOffset, OffsetSpec, ask_for_offsets
+from barnabas.client.positions import UNKNOWN, EpochEnd
+from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
+from barnabas.protocol.types import ZERO_UUID
+
+_log: Final = logging.getLogger("barnabas.client")
+_OFFSETS_PATIENCE: Final = 5.0
+"""After this many seconds a hanging leader no longer delays the partitions of others."""
+
+
+@dataclass(frozen=True, slots=True)
+class FetchConfig:
+    """Settings of the requests. Sizes are in bytes."""
+
+    reset_to: OffsetReset
+    min_bytes: int
+    max_wait_ms: int
+    max_bytes: int
+    max_partition_bytes: int
+    read_committed: bool
+    rack: str
+
+
+class FetchTask:
+    """See the module's text. `arrived` is called when there may be something to read."""
+
+    def __init__(self, config: FetchConfig, cluster: Cluster, fetching: Fetching, arrived: Callable[[], None]) -> None:
+        self._config: Final = config
+        self._cluster: Final = cluster
+        self._fetching: Final = fetching
+        self._arrived: Final = arrived
+        self._sessions: Final[dict[int, FetchSession]] = {}
+        # A broker answers the requests of a connection in order, and a fetch waits for new records. On a shared
+        # connection everything else would wait for that, including a producer's acknowledgements.
+        self._purpose: Final = cluster.own_purpose("fetch")
+        self._work = trio.Event()
+
+    def wake(self) -> None:
+        """There may be something to fetch."""
+        self._work.set()
+
+    async def run(self, nursery: trio.Nursery) -> None:
+        """Runs until cancelled. The fetches are tasks of `nursery`."""
+        while True:
+            self._work = trio.Event()
+            now = trio.current_time()
+            work = self._fetching.drain(self._cluster.view, now)
+            for node, positions in work.fetches.items():
+                nursery.start_soon(self._fetch, node, positions)
+            if work.leaderless:
+                nursery.start_soon(self._find_leaders, work.leaderless)
+            if work.resets:
+                nursery.start_soon(self._reset, work.resets)
+            for node, positions in work.checks.items():
+                nursery.start_soon(self._check, node, positions)
+            for position, why in work.troubles:
+                _log.warning("%s cannot be read now; trying again: %s", position, why)
+            for position in work.replaced:
+                _log.warning("%s-%d: the topic was deleted and created again", *position.place)
+                self._arrived()
+            with trio.move_on_at(self._fetching.next_deadline(now)):
+                await self._work.wait()
+
+    def _progress(self) -> None:
+        """The core's state has changed: there may be more to do, and records to read."""
+        self._work.set()
+        self._arrived()
+
+    async def _fetch(self, node: Node, positions: list[Position]) -> None:
+        session = self._sessions.setdefault(node.id, FetchSession())
+        try:
+            answers, response = await self._ask(node, session, positions)
+        except ConnectionLost:
+            session.lost()
+            view = self._cluster.view
+            self._fetching.failed(node, positions, trio.current_time())
+            self._forget_leaders(p for p in positions if view.leader(p.topic, p.partition) == node)
+        except ClientError as error:
+            session.lost()
+            self._fetching.failed(node, positions, trio.current_time(), error)
+        else:
+            redirected = self._learn_leaders(answers, response)
+            now = trio.current_time()
+            self._forget_leaders(self._fetching.fetched(node, positions, answers, now, redirected=redirected))
+        self._progress()
+
+    async def _ask(
+        self, node: Node, session: FetchSession, positions: Iterable[Position]
+    ) -> tuple[dict[Place, FetchResponse.PartitionData], FetchResponse]:
+        """The broker's answer for each partition. Asks again if only the session was refused."""
+        wanted = self._wanted(positions)
+        by_id = all(topic_id != ZERO_UUID for _, topic_id, _ in wanted)
+        connection = await self._cluster.to(node, purpose=self._purpose)
+        version = None if by_id else LAST_VERSION_WITH_NAMES
+
+        async def ask() -> tuple[FetchPlan, FetchResponse]:
+            plan = session.plan(wanted, by_id=by_id)
+            response = await self._cluster.request(connection, self._request(plan), FetchResponse, version)
+            if response.error_code:
+                session.refused(response.error_code)
+            else:
+                session.answered(response.session_id)
+            return plan, response
+
+        plan, response = await ask()
+        if response.error_code in SESSION_ERRORS:
+            plan, response = await ask()
+        return _answers(plan, wanted, response), response
+
+    def _wanted(self, positions: Iterable[Position]) -> dict[PartitionKey, Wanted]:
+        view = self._cluster.view
+        return {
+            (p.topic, view.topic_id(p.topic), p.partition): Wanted(
+                p.fetch_offset, view.leader_epoch(p.topic, p.partition)
+            )
+            for p in positions
+        }
+
+    def _request(self, plan: FetchPlan) -> FetchRequest:
+        topics: dict[str, FetchRequest.FetchTopic] = {}
+        for (name, topic_id, number), wanted in plan.named.items():
+            topic = topics.get(name)
+            if topic is None:
+                topic = topics[name] = FetchRequest.FetchTopic(topic=name, topic_id=topic_id)
+            partition = FetchRequest.FetchPartition(
+                partition=number,
+                current_leader_epoch=wanted.leader_epoch,
+                fetch_offset=wanted.offset,
+                partition_max_bytes=self._config.max_partition_bytes,
+            )
+            topic.partitions.append(partition)
+        forgotten: dict[tuple[str, bytes], list[int]] = {}
+        for name, topic_id, number in plan.forgotten:
+            forgotten.setdefault((name, topic_id), []).append(number)
+        return FetchRequest(
+            max_wait_ms=self._config.max_wait_ms,
+            min_bytes=self._config.min_bytes,
+            max_bytes=self._config.max_bytes,
+            isolation_level=int(self._config.read_committed),
+            session_id=plan.session_id,
+            session_epoch=plan.session_epoch,
+            topics=topics.values(),
+            forgotten_topics_data=[
+                FetchRequest.ForgottenTopic(topic=name, topic_id=topic_id, partitions=numbers)
+                for (name, topic_id), numbers in forgotten.items()
+            ],
+            rack_id=self._config.rack,
+        )
+
+    def end_sessions(self) -> None:
+        """Ask the brokers to drop the fetch sessions, and retire their connections. Does not wait for responses."""
+        for node_id, session in self._sessions.items():
+            plan = session.end()
+            node = self._cluster.view.nodes.get(node_id)
+            connection = None if node is None else self._cluster.connected(node, purpose=self._purpose)
+            if connection is None:
+                continue
+            if plan is not None:
+                with suppress(ConnectionLost):
+                    connection.send(self._request(plan))
+            connection.retire()
+
+    def _learn_leaders(
+        self, answers: Mapping[Place, FetchResponse.PartitionData], response: FetchResponse
+    ) -> set[Place]:
+        """The partitions for which the broker names another leader, or itself in a later epoch (KIP-951)."""
+        nodes = nodes_of(response.node_endpoints)
+        learn = self._cluster.view.learn_leader
+        return {
+            (topic, number)
+            for (topic, number), answer in answers.items()
+            if answer.error_code
+            and learn(topic, number, answer.current_leader.leader_id, answer.current_leader.leader_epoch, nodes)
+        }
+
+    def _forget_leaders(self, positions: Iterable[Position]) -> None:
+        for position in positions:
+            self._cluster.view.forget_leader(position.topic, position.partition)
+
+    async def _find_leaders(self, positions: list[Position]) -> None:
+        try:
+            await self._cluster.refresh({position.topic for position in positions})
+        except ClientError as error:
+            for position in positions:
+                self._fetching.not_answered(position, error, trio.current_time())
+        else:
+            self._fetching.leaders_found(positions, self._cluster.view, trio.current_time())
+        self._progress()
+
+    async def _reset(self, positions: list[Position]) -> None:
+        reset_to = self._config.reset_to
+        assert reset_to != "none"
+        wanted: dict[Place, OffsetSpec] = {position.place: reset_to for position in positions}
+        found = await ask_for_offsets(
+            self._cluster, wanted, read_committed=self._config.read_committed, patience=_OFFSETS_PATIENCE
+        )
+        in_log = await self._which_are_in_log(positions, found)
+        for position in positions:
+            match found[position.place]:
+                case ListedOffset() if position in in_log:
+                    self._forget_leaders([position])
+                    self._fetching.is_in_log(position, trio.current_time())
+                case ListedOffset(offset, _, leader_epoch):
+                    if position.fetch_offset != UNKNOWN and self._fetching.reads(position):
+                        _log.warning("%s is not in the log; resuming at %s, %d", position, reset_to, offset)
+                    self._fetching.reset(position, offset, leader_epoch)
+                case ClientError() as error:
+                    self._fetching.not_answered(position, error, trio.current_time())
+        self._progress()
+
+    async def _which_are_in_log(
+        self, positions: Iterable[Position], found: Mapping[Place, ListedOffset | ClientError]
+    ) -> list[Position]:
+        """The positions whose offset is in the leader's log, although a broker reported it out of range.
+
+        A host name may resolve to the wrong broker, whose replica may be new and still empty. Only positions with a
+        leader epoch count, because a log may also have lost records and grown again since.
+        """
+        doubtful = [position for position in positions if position.fetch_epoch >= 0]
+        if not doubtful:
+            return []
+        other_end: OffsetSpec = "latest" if self._config.reset_to == "earliest" else "earliest"
+        others = await ask_for_offsets(
+            self._cluster,
+            {position.place: other_end for position in doubtful},
+            read_committed=self._config.read_committed,
+            patience=_OFFSETS_PATIENCE,
+        )
+        in_log: list[Position] = []
+        for position in doubtful:
+            match found[position.place], others[position.place]:
+                case ListedOffset(one), ListedOffset(other) if (
+                    min(one, other) <= position.fetch_offset <= max(one, other)
+                ):
+                    in_log.append(position)
+        return in_log
+
+    async def _check(self, leader: Node, positions: list[Position]) -> None:
+        asked = {position.place: (self._cluster.view.leader_epoch(*position.place), position) for position in positions}
+        last = {place: LastRead(epoch, position.fetch_epoch) for place, (epoch, position) in asked.items()}
+        found = await ask_where_epochs_end(self._cluster, leader, last)
+        for place, (leader_epoch, position) in asked.items():
+            match found[place]:
+                case EpochEnd() as end:
+                    was = str(position)
+                    if self._fetching.checked(position, leader_epoch, end):
+                        _log.warning(
+                            "%s: records from %d on were lost by an unclean election; resuming there", was, end.offset
+                        )
+                case ClientError() as error:
+                    if error.retriable:
+                        self._cluster.view.forget_leader(*place)
+                    self._fetching.not_answered(position, error, trio.current_time())
+        self._progress()
+
+
+def _answers(
+    plan: FetchPlan, wanted: Mapping[PartitionKey, Wanted], response: FetchResponse
+) -> dict[Place, FetchResponse.PartitionData]:
+    """The answers by partition. In an incremental answer, missing partitions have no news."""
+    new = FetchResponse.PartitionData
+    if response.error_code != ErrorCode.NONE:
+        return {(topic, number): new(error_code=response.error_code) for topic, _, number in wanted}
+    names = {topic_id: topic for topic, topic_id, _ in wanted}
+    answers = {} if plan.full else {(topic, number): new() for topic, _, number in wanted}
+    for topic in response.responses:
+        name = topic.topic or names.get(topic.topic_id, "")
+        answers.update(((name, p.partition_index), p) for p in topic.partitions)
+    return answers

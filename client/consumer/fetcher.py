@@ -1,0 +1,507 @@
+"""The partitions that a consumer reads, its positions, and the records that it has fetched. A core.
+
+These rules hold:
+
+- The records of a partition are returned in order, each once, from its first position on. Control records, records that
+  compaction has removed, and earlier ones in the same batch are skipped.
+- There is one open fetch to each broker. It names all partitions that the broker leads, so that news of any of them
+  arrives at once.
+- A partition is read from its leader, or from the replica that the leader prefers for this client (KIP-392). The
+  replica is used while it serves the partition, and at most for `replica_lease`. Then the leader is asked again.
+- No fetch begins while `max_buffered` bytes are waiting for the user. So there is never more than that, plus one answer
+  from each broker, plus the records already fetched for paused partitions.
+- If the partitions are assigned again during a fetch, its answer is dropped.
+- If a partition gets a leader of a later epoch, that leader is first asked whether it has the records that were read.
+  If an unclean election lost some of them, reading resumes where the logs diverge (KIP-320).
+- If a topic is deleted and created again, the new one is read from its first record.
+- If an offset is out of range, the new position is looked up after the user has received all fetched records. A
+  partition without a leader, or without an answer, does not delay the others.
+
+The driver carries out the `Work` that `drain` returns, and reports it with `fetched`, `failed`, `leaders_found`,
+`reset`, `checked` and `not_answered`. It calls `drain` again after any of these, when `next_batch` has made room, and
+at `next_deadline`.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Final, Literal
+
+from barnabas.client.consumer.aborted_transactions import without_aborted as without_aborted
+from barnabas.client.consumer.record_reader import read_records, with_append_time
+from barnabas.client.errors import BrokerError, ClientError, LogTruncated, UnreadableRecords, may_pass
+from barnabas.client.metadata import ClusterView, Node
+from barnabas.client.positions import UNKNOWN, Cursor, EpochEnd
+from barnabas.client.positions import ConsumerRecord as ConsumerRecord
+from barnabas.client.positions import Place as Place
+from barnabas.client.positions import Position as Position
+from barnabas.client.retries import retry_pause
+from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.fetch import FetchResponse
+from barnabas.protocol.record_batch import CorruptRecords, RecordBatch, iter_batches
+from barnabas.protocol.types import ZERO_UUID
+
+GONE_TOPIC_PATIENCE: Final = 30.0
+OffsetReset = Literal["earliest", "latest", "none"]
+
+
+@dataclass(frozen=True, slots=True)
+class FetchingConfig:
+    """`max_buffered` is in bytes. `topic_patience` (until a missing topic is an error) and `replica_lease` are in
+    seconds. With `checks_epochs`, a leader of a later epoch is asked whether it has the records that were read.
+    """
+
+    offset_reset: OffsetReset = "none"
+    max_buffered: int = 16 * 1024 * 1024
+    check_crcs: bool = True
+    topic_patience: float = GONE_TOPIC_PATIENCE
+    replica_lease: float = 300.0
+    checks_epochs: bool = True
+
+
+_WARN_AFTER: Final = 10.0
+"""Seconds for which a partition cannot be read before the user gets a warning."""
+
+
+@dataclass(slots=True)
+class Work:
+    """The things to do now, all at the same time."""
+
+    fetches: dict[Node, list[Position]] = field(default_factory=dict)
+    leaderless: list[Position] = field(default_factory=list)
+    """Ask for metadata, and then call `leaders_found`."""
+    resets: list[Position] = field(default_factory=list)
+    """Ask where the log begins or ends, and then call `reset`."""
+    checks: dict[Node, list[Position]] = field(default_factory=dict)
+    """Ask these leaders where the epoch of the last record that was read ends, and then call `checked`."""
+    troubles: list[tuple[Position, str]] = field(default_factory=list)
+    """Partitions that could not be read for a while, with the reason. Warn the user."""
+    replaced: list[Position] = field(default_factory=list)
+    """Partitions whose topic was created again. Warn the user, who may also have an error to receive."""
+
+
+@dataclass(slots=True)
+class _Chunk:
+    """The result of one fetch for a partition: its batches, and whether to skip each of them."""
+
+    position: Position
+    batches: deque[tuple[RecordBatch, bool]]
+    size: int
+
+
+class Fetching:
+    """See the module's text."""
+
+    def __init__(self, config: FetchingConfig, jitter: Callable[[], float]) -> None:
+        """`jitter` returns a number from 0 to 1, for the waits before retries."""
+        self._config: Final = config
+        self._jitter: Final = jitter
+        self._positions: dict[Place, Position] = {}
+        self.withheld: Final[set[Place]] = set()
+        """Partitions that are not fetched yet, whatever the user seeks or resumes."""
+        self._busy_nodes: Final[set[int]] = set()
+        self._chunks: deque[_Chunk] = deque()
+        self._buffered = 0
+        self.last_count = 0
+        """The number of records in the last batch that was returned."""
+        self._failures: deque[ClientError] = deque()
+
+    # -- the user's side -----------------------------------------------------------------------------------------
+
+    def assign(self, positions: Iterable[Position]) -> None:
+        """Read exactly these partitions from now on."""
+        self._positions = {p.place: p for p in positions}
+        self._chunks.clear()
+        self._failures.clear()
+        self._buffered = 0
+
+    def add(self, positions: Iterable[Position]) -> None:
+        """Add these partitions at these positions, regardless of any earlier position."""
+        for position in positions:
+            self.remove({position.place})
+            self._positions[position.place] = position
+
+    def seek(self, place: Place, offset: int, epoch: int = -1) -> None:
+        """Read an assigned partition from there. Whether it is paused, and where it ends, stays the same. `epoch`: the
+        leader epoch of the previous record, if known.
+        """
+        known = self._positions[place]
+        position = Position(*place, offset, known.end, epoch=epoch)
+        position.paused = known.paused
+        self.add([position])
+
+    def refuse(self, place: Place, error: ClientError) -> None:
+        """Stop reading this partition for this reason, until the user seeks or it is assigned again."""
+        self._fail(self._positions[place], error)
+
+    def remove(self, places: Iterable[Place]) -> None:
+        """Stop reading these partitions, and drop their fetched records."""
+        for place in places:
+            position = self._positions.pop(place, None)
+            if position is not None:
+                self._drop(position)
+
+    def position(self, topic: str, partition: int) -> int | None:
+        """The offset of the next record. UNKNOWN if it is not known yet, and None if the partition is not assigned."""
+        found = self._positions.get((topic, partition))
+        return None if found is None else found.offset
+
+    def pause(self, places: Iterable[Place], *, paused: bool) -> None:
+        """Stop returning and fetching records of these partitions, or start again."""
+        for place in places:
+            if (position := self._positions.get(place)) is not None:
+                position.paused = paused
+
+    @property
+    def paused(self) -> set[Place]:
+        """The paused partitions."""
+        return {place for place, position in self._positions.items() if position.paused}
+
+    @property
+    def assigned(self) -> set[Place]:
+        """The partitions that are read."""
+        return set(self._positions)
+
+    @property
+    def offsets(self) -> dict[Place, int]:
+        """The offset of the next record of each assigned partition, if it is known."""
+        return {place: position.offset for place, position in self._positions.items() if position.offset != UNKNOWN}
+
+    @property
+    def starts(self) -> dict[Place, tuple[int, int]]:
+        """The place where reading began in each assigned partition, if it is known: the offset, and the leader epoch of
+        the previous record.
+        """
+        return {place: position.start for place, position in self._positions.items() if position.start[0] != UNKNOWN}
+
+    def epoch(self, place: Place) -> int:
+        """The leader epoch of the records before the position, or -1 if it is unknown."""
+        position = self._positions.get(place)
+        return -1 if position is None else position.cursor.epoch
+
+    @property
+    def available(self) -> int:
+        """The most records that can be returned without a fetch."""
+        return sum(
+            batch.records_count for chunk in self._chunks if not chunk.position.paused for batch, _ in chunk.batches
+        )
+
+    @property
+    def finished(self) -> bool:
+        """Whether every partition has been read to its end."""
+        return all(position.at_end for position in self._positions.values())
+
+    @property
+    def buffered(self) -> int:
+        """The bytes that were fetched and not returned yet."""
+        return self._buffered
+
+    def reads(self, position: Position) -> bool:
+        """Whether this position is still the current one for its partition."""
+        return self._positions.get(position.place) is position
+
+    def next_batch(self) -> tuple[Position, Iterator[ConsumerRecord]] | None:
+        """The records of the next fetched batch, and their place. None if there is none.
+
+        If a partition has failed, raises its error once, and again if no other partition is left to wait for.
+        """
+        for chunk in [chunk for chunk in self._chunks if not chunk.position.paused]:
+            position = chunk.position
+            if chunk.batches and not position.at_end:
+                batch, skipped = chunk.batches.popleft()
+                self.last_count = batch.records_count
+                return position, self._records(position, position.cursor, batch, skipped)
+            self._chunks.remove(chunk)
+            self._buffered -= chunk.size
+        if self._failures:
+            raise self._failures.popleft()
+        unread = [position.error for position in self._positions.values() if not position.at_end]
+        if (error := next(iter(unread), None)) is not None and all(unread):
+            raise error.again()
+        return None
+
+    def _records(
+        self, position: Position, cursor: Cursor, batch: RecordBatch, skipped: bool
+    ) -> Iterator[ConsumerRecord]:
+        cursor.epoch = batch.leader_epoch
+        try:
+            if self._config.check_crcs and not batch.verify_crc():
+                raise CorruptRecords("its checksum is wrong")
+            if not skipped and not batch.is_control:
+                records = read_records(batch, cursor)
+                yield from map(with_append_time, records) if batch.log_append_time else records
+        except CorruptRecords as error:
+            place = f"{position.topic}-{position.partition}"
+            position.error = UnreadableRecords(f"{place}, batch at offset {batch.base_offset}: {error}")
+            self._drop(position)
+            raise position.error.again() from None
+        done = batch.next_offset if cursor.end is None else min(batch.next_offset, cursor.end)
+        cursor.offset = max(cursor.offset, done)
+
+    def _drop(self, position: Position) -> None:
+        """Drop the partition's later records, which would otherwise be returned as if there were no gap."""
+        self._chunks = deque(chunk for chunk in self._chunks if chunk.position is not position)
+        self._buffered = sum(chunk.size for chunk in self._chunks)
+
+    def _has_unread(self, position: Position) -> bool:
+        return any(chunk.position is position and chunk.batches for chunk in self._chunks)
+
+    # -- the brokers' side ---------------------------------------------------------------------------------------
+
+    def drain(self, view: ClusterView, now: float) -> Work:
+        """The things to do now. They count as in progress from here on."""
+        work = Work()
+        if self.is_full:
+            return work
+        for position in self._positions.values():
+            if not self._idle(position) or position.retry_at > now:
+                continue
+            position.asked_id = view.topic_id(position.topic)
+            if position.is_replaced_by(position.asked_id):
+                if self._has_unread(position):
+                    continue
+                work.replaced.append(position)
+                if not self._start_over(position):
+                    continue
+            if position.reset:
+                if not self._has_unread(position):
+                    self._begin(position, work.resets)
+                continue
+            source = _source(position, view, now)
+            if source is None:
+                self._begin(position, work.leaderless)
+            elif self._is_to_check(position, view):
+                if not self._has_unread(position):
+                    self._begin(position, work.checks.setdefault(source, []))
+            elif source.id not in self._busy_nodes:
+                self._begin(position, work.fetches.setdefault(source, []))
+        self._busy_nodes.update(node.id for node in work.fetches)
+        work.troubles = self._troubles(now)
+        return work
+
+    def _start_over(self, position: Position) -> bool:
+        """Returns whether reading goes on."""
+        position.topic_ids += (position.asked_id,)
+        if self._config.offset_reset == "none" and position.fetch_offset > 0:
+            self._fail(position, LogTruncated(position.topic, position.partition, position.fetch_offset, 0))
+            return False
+        position.go_to(0)
+        return True
+
+    def _begin(self, position: Position, group: list[Position]) -> None:
+        position.busy = True
+        group.append(position)
+
+    def _is_to_check(self, position: Position, view: ClusterView) -> bool:
+        """Whether the leader may lack records that were read, because it leads in a later epoch and was not
+        asked yet.
+        """
+        if position.replica is not None or not self._config.checks_epochs or position.fetch_epoch < 0:
+            return False
+        return view.leader_epoch(*position.place) > max(position.fetch_epoch, position.checked_in)
+
+    def _troubles(self, now: float) -> list[tuple[Position, str]]:
+        found = [
+            position
+            for position in self._positions.values()
+            if position.attempts and not position.warned and now - position.failing_since >= _WARN_AFTER
+        ]
+        for position in found:
+            position.warned = True
+        return [(position, position.trouble) for position in found]
+
+    @property
+    def is_full(self) -> bool:
+        """Whether enough was fetched. Paused partitions do not count, because they would stop all others."""
+        if self._buffered < self._config.max_buffered:
+            return False
+        paused = sum(chunk.size for chunk in self._chunks if chunk.position.paused)
+        return self._buffered - paused >= self._config.max_buffered
+
+    def _idle(self, position: Position) -> bool:
+        if self.withheld and position.place in self.withheld:
+            return False
+        more = position.end is None or position.fetch_offset < position.end
+        return more and not position.busy and not position.paused and position.error is None
+
+    def next_deadline(self, now: float) -> float:
+        """The next time to retry a partition; infinity if none waits for a retry."""
+        if self.is_full:
+            return float("inf")
+        return min((p.retry_at for p in self._positions.values() if p.retry_at > now), default=float("inf"))
+
+    def fetched(
+        self,
+        node: Node,
+        wanted: Iterable[Position],
+        answers: Mapping[Place, FetchResponse.PartitionData],
+        now: float,
+        *,
+        redirected: Collection[Place] = (),
+    ) -> list[Position]:
+        """A fetch was answered. Returns the partitions whose leader must be forgotten.
+
+        `redirected`: partitions for which the broker has named the leader. They are fetched from there at once.
+        """
+        self._busy_nodes.discard(node.id)
+        misled: list[Position] = []
+        for position in wanted:
+            position.busy = False
+            place = position.place
+            if self._positions.get(place) is not position:
+                continue
+            answer = answers.get(place)
+            if position.replica == node.id and (answer is None or answer.error_code):
+                self._leave_replica(position, now)
+            elif place in redirected:
+                position.retry_at = now
+            elif answer is None:
+                misled.append(position)
+                self._retry(position, now, "the broker did not answer for it")
+            elif answer.error_code:
+                if self._refused(position, ErrorCode.of(answer.error_code), now):
+                    misled.append(position)
+            else:
+                self._take(position, answer, now)
+        return misled
+
+    def failed(self, node: Node, wanted: Iterable[Position], now: float, error: ClientError | None = None) -> None:
+        """A fetch got no answer, for this reason or because the connection was lost."""
+        self._busy_nodes.discard(node.id)
+        for position in wanted:
+            position.busy = False
+            if position.replica == node.id:
+                self._leave_replica(position, now)
+            elif error is None or error.retriable:
+                self._retry(position, now, error or f"the connection to {node} was lost")
+            else:
+                self._fail(position, error)
+
+    def _leave_replica(self, position: Position, now: float) -> None:
+        """If a replica refuses a fetch, the leader decides, even on whether the offset is in the log."""
+        position.replica = None
+        self._retry(position, now, "the replica does not serve it")
+
+    def _take(self, position: Position, answer: FetchResponse.PartitionData, now: float) -> None:
+        position.attempts, position.warned = 0, False
+        if not position.topic_ids and position.asked_id != ZERO_UUID:
+            position.topic_ids = (position.asked_id,)
+        if answer.preferred_read_replica >= 0:
+            position.replica = answer.preferred_read_replica
+            position.replica_until = now + self._config.replica_lease
+        if not answer.records:
+            return
+        batches: list[RecordBatch] = []
+        try:
+            for batch in iter_batches(answer.records):
+                batches.append(batch)  # the batches before a bad one are good
+        except CorruptRecords as error:
+            self._fail(position, UnreadableRecords(f"{position}: {error}"))
+        if batches:
+            # The broker fills its response in partition order, so a partition that got records goes last next time. A
+            # partition that got only a partial batch moves toward the front, and gets the whole batch once it is first.
+            self._positions[position.place] = self._positions.pop(position.place)
+            position.fetch_offset, position.fetch_epoch = batches[-1].next_offset, batches[-1].leader_epoch
+            size = len(answer.records)
+            self._buffered += size
+            read = deque(without_aborted(batches, answer.aborted_transactions))
+            self._chunks.append(_Chunk(position, read, size))
+
+    def _refused(self, position: Position, code: ErrorCode, now: float) -> bool:
+        """Whether to look up the partition's leader."""
+        if code == ErrorCode.OFFSET_OUT_OF_RANGE and self._config.offset_reset != "none":
+            position.reset = True
+            if position.attempts:  # it was reset just now, and the new offset is not in the log either
+                position.retry_at = now + retry_pause(position.attempts - 1, self._jitter())
+            else:
+                position.failing_since, position.trouble = now, code.name
+            position.attempts += 1
+            return False
+        if not may_pass(code) or code == ErrorCode.CORRUPT_MESSAGE:
+            text = None
+            if code == ErrorCode.OFFSET_OUT_OF_RANGE:
+                text = "The log does not hold that offset; auto_offset_reset says what to do then."
+            self._fail(position, BrokerError(code, str(position), text))
+            return False
+        self._retry(position, now, code.name)
+        return code != ErrorCode.OFFSET_NOT_AVAILABLE
+
+    def leaders_found(self, positions: Iterable[Position], view: ClusterView, now: float) -> None:
+        """Metadata was requested. This is called even if the request failed."""
+        for position in positions:
+            position.busy = False
+            if view.leader(position.topic, position.partition) is not None:
+                continue
+            topic = view.topics.get(position.topic)
+            code = topic.error if topic is not None else ErrorCode.NONE
+            gone = code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+            if code and (not may_pass(code) or (gone and self._lasts(position, now))):
+                self._fail(position, BrokerError(code, str(position)))
+            else:
+                self._retry(position, now, code.name if code else "it has no leader")
+
+    def _lasts(self, position: Position, now: float) -> bool:
+        return position.attempts > 0 and now - position.failing_since >= self._config.topic_patience
+
+    def reset(self, position: Position, offset: int, leader_epoch: int = -1) -> None:
+        """The log begins or ends here, so resume from here. `leader_epoch`: its epoch, if the leader returned it."""
+        position.busy = False
+        position.go_to(offset, leader_epoch)
+
+    def is_in_log(self, position: Position, now: float) -> None:
+        """The offset is in the leader's log after all, so the refusal came from another broker.
+
+        Go back to the leader, and first check that it has the records that were read.
+        """
+        position.busy = position.reset = False
+        position.checked_in = -1
+        self._retry(position, now, "a broker that lacks the offset answered in place of the leader")
+
+    def checked(self, position: Position, leader_epoch: int, end: EpochEnd) -> bool:
+        """The leader of `leader_epoch` has reported where the epoch of the last record that was read ends.
+
+        `end.offset` is -1 if the leader does not know. If the end is before that record, reading resumes there.
+        """
+        position.busy = False
+        position.attempts, position.warned, position.checked_in = 0, False, leader_epoch
+        if end.offset < 0 or position.fetch_offset <= end.offset or not self.reads(position):
+            return False
+        if self._config.offset_reset == "none":
+            self._fail(position, LogTruncated(position.topic, position.partition, position.fetch_offset, end.offset))
+            return False
+        position.go_to(end.offset, end.leader_epoch)
+        position.checked_in = leader_epoch
+        return True
+
+    def not_answered(self, position: Position, error: ClientError, now: float) -> None:
+        """No broker could name the leader, the start or end of the log, or the end of the epoch."""
+        position.busy = False
+        if error.retriable:
+            self._retry(position, now, error)
+        else:
+            self._fail(position, error)
+
+    def _retry(self, position: Position, now: float, why: object) -> None:
+        if not position.attempts:
+            position.failing_since = now
+        position.trouble = str(why)
+        position.retry_at = now + retry_pause(position.attempts, self._jitter())
+        position.attempts += 1
+
+    def _fail(self, position: Position, error: ClientError) -> None:
+        """Stop reading this partition until it is assigned again."""
+        position.error = error
+        if self._positions.get((position.topic, position.partition)) is position:
+            self._failures.append(error)
+
+
+def _source(position: Position, view: ClusterView, now: float) -> Node | None:
+    """The broker to fetch from, or None if the leader is unknown."""
+    if position.replica is not None:
+        node = view.nodes.get(position.replica)
+        if node is not None and now < position.replica_until:
+            return node
+        position.replica = None
+    return view.leader(position.topic, position.partition)

@@ -1,0 +1,430 @@
+"""A consumer in a group: which partitions it reads, from which offsets, and what it commits.
+
+These rules hold:
+
+- The record that the user is working on is not committed, unless the user commits it.
+- Commits follow one another, so a repeated commit never undoes a later one.
+- A partition is given up between two records: when the user asks for the next one, or after the time that a rebalance
+  may take. The records that were read are committed before another member gets the partition.
+- If the user stays away for longer, the consumer leaves the group until the user comes back, and cannot commit
+  (KIP-62).
+- While a callback runs, the consumer still has its partitions, and returns no records of them.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from inspect import isawaitable
+from typing import Final, Literal, Protocol
+
+import trio
+
+from barnabas.client.cluster import Cluster
+from barnabas.client.consumer.fetcher import Fetching, OffsetReset, Position
+from barnabas.client.coordinator import Coordinator, CoordinatorKind
+from barnabas.client.errors import BrokerError, ClientError, ConfigurationError, TimedOut, may_pass
+from barnabas.client.groups.assignors import ASSIGNORS, Place
+from barnabas.client.groups.classic_member import ClassicConfig, ClassicMember
+from barnabas.client.groups.committed import NOBODY, CommitFailed, OffsetAndMetadata, commit, fetch_committed
+from barnabas.client.groups.consumer_member import ConsumerGroupConfig, ConsumerMember
+from barnabas.client.groups.member import Generation, Member
+from barnabas.client.groups.session import GroupSession, TopicFilter
+from barnabas.client.offsets import ListedOffset, OffsetSpec, ask_for_offsets, list_offsets
+from barnabas.client.positions import UNKNOWN
+from barnabas.client.retries import retry_pause
+from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import uuid_text
+
+GroupProtocol = Literal["classic", "consumer"]
+RebalanceCallback = Callable[[frozenset[Place]], object]
+"""A plain or an async function."""
+
+_log: Final = logging.getLogger("barnabas.client")
+_CLOSE_SECONDS: Final = 5.0
+"""The time limit for the last commit, and again for telling the coordinator."""
+_START_PATIENCE: Final = 1.0
+"""Seconds to wait for missing leaders before the other partitions are read."""
+_LOOKS: Final = 10
+"""The number of checks per `max_poll_interval` that the user is still active. Detection can be one check late."""
+_AWAY: Final = (
+    "leaving group %s: the program did not ask for the next record within max_poll_interval=%g s; raise it, or do less"
+    " with a record or batch"
+)
+
+_NOT_COMMITTED: Final = (
+    "group %s: the last commit got no answer within %g s, so records since the commit before may be read again"
+)
+
+_EPOCH_MOVED: Final = frozenset({ErrorCode.STALE_MEMBER_EPOCH})
+"""The member is in the group, but has a newer epoch by now, which a heartbeat brings."""
+
+
+def _no_start(place: Place) -> BrokerError:
+    text = "The group has no committed offset there; auto_offset_reset says where to begin then."
+    return BrokerError(ErrorCode.OFFSET_OUT_OF_RANGE, f"{place[0]}-{place[1]}", text)
+
+
+async def _call(callback: RebalanceCallback | None, places: frozenset[Place]) -> None:
+    if callback is not None and places and isawaitable(result := callback(places)):
+        await result
+
+
+@dataclass(frozen=True, slots=True)
+class GroupConfig:
+    """The settings of a consumer in its group. Times are in seconds. See `Consumer`."""
+
+    group: str
+    protocol: GroupProtocol = "classic"
+    assignors: tuple[str, ...] = ("range", "cooperative-sticky")
+    remote_assignor: str | None = None
+    instance_id: str | None = None
+    session_timeout: float = 45.0
+    heartbeat_interval: float = 3.0
+    max_poll_interval: float = 300.0
+    auto_commit: bool = True
+    auto_commit_interval: float = 5.0
+    offset_reset: OffsetReset = "latest"
+    read_committed: bool = False
+    rack: str = ""
+    on_assigned: RebalanceCallback | None = None
+    on_revoked: RebalanceCallback | None = None
+    on_lost: RebalanceCallback | None = None
+    """None: call `on_revoked`."""
+
+    def validate(self) -> None:
+        """ConfigurationError names the mistake."""
+        if not self.group:
+            raise ConfigurationError("group is empty; give it a name")
+        if self.protocol not in ("classic", "consumer"):
+            raise ConfigurationError(f'group_protocol={self.protocol!r}; it is "classic" or "consumer"')
+        unknown = [name for name in self.assignors if name not in ASSIGNORS]
+        if unknown or not self.assignors:
+            known = ", ".join(ASSIGNORS)
+            raise ConfigurationError(f"assignors={list(self.assignors)!r}; one or more of {known}")
+        if not 0 < self.heartbeat_interval < self.session_timeout:
+            raise ConfigurationError(
+                f"heartbeat_interval={self.heartbeat_interval:g}; it must be above 0 and below session_timeout"
+            )
+        if self.max_poll_interval <= 0:
+            raise ConfigurationError(f"max_poll_interval={self.max_poll_interval:g}; it must be above 0")
+
+
+class Reader(Protocol):
+    """The part of the consumer that its membership uses."""
+
+    async def rest(self, places: frozenset[Place], patience: float) -> None:
+        """Return no more records of these partitions.
+
+        The call returns when the user has no record of them in hand, or after `patience` seconds.
+        """
+        ...
+
+    def consumed(self, *, with_record_in_hand: bool) -> dict[Place, int]:
+        """The offset of the next record of each partition. Everything from there on will be read again."""
+        ...
+
+    @property
+    def progress(self) -> object:
+        """None while the user waits for records. Otherwise a value that changes when the user asks for more."""
+        ...
+
+    def fetch_more(self) -> None:
+        """There is more to fetch."""
+        ...
+
+    def fail(self, error: ClientError) -> None:
+        """Raise this error where the user iterates."""
+        ...
+
+
+class Membership:
+    """See the module's text; implements `GroupHost`."""
+
+    def __init__(
+        self,
+        config: GroupConfig,
+        cluster: Cluster,
+        fetching: Fetching,
+        reader: Reader,
+        topics: Iterable[str] | TopicFilter | None,
+        *,
+        metadata_max_age: float,
+    ) -> None:
+        """`topics` None: a simple consumer, which only commits, and whose partitions the user assigns."""
+        self._config: Final = config
+        self._cluster: Final = cluster
+        self._fetching: Final = fetching
+        self._reader: Final = reader
+        self._coordinator: Final = Coordinator(cluster, CoordinatorKind.GROUP, config.group)
+        self._committing: Final = trio.Lock()
+        self._losses = 0
+        """How often partitions were lost. Others may have committed since, so earlier offsets must not be committed any
+        more.
+        """
+        self._user_is_away = False
+        self._watching: Final = trio.CancelScope()
+        self._stop: Final = trio.CancelScope()
+        self._stopped: Final = trio.Event()
+        self._session: Final = (
+            None
+            if topics is None
+            else GroupSession(
+                cluster,
+                self._coordinator,
+                self._make_member(),
+                self,
+                topics=topics,
+                metadata_max_age=metadata_max_age,
+                leave_timeout=_CLOSE_SECONDS,
+            )
+        )
+
+    def _make_member(self) -> Member:
+        config, rng, rack = self._config, self._cluster.rng, self._config.rack or None
+        if config.protocol == "consumer":
+            member_id = uuid_text(rng.randbytes(16))
+            settings = ConsumerGroupConfig(
+                config.group,
+                member_id,
+                instance_id=config.instance_id,
+                rack=rack,
+                assignor=config.remote_assignor,
+                rebalance_timeout=config.max_poll_interval,
+                request_timeout=self._cluster.request_timeout,
+            )
+            return ConsumerMember(settings, rng.random)
+        return ClassicMember(
+            ClassicConfig(
+                config.group,
+                config.assignors,
+                instance_id=config.instance_id,
+                rack=rack,
+                session_timeout=config.session_timeout,
+                rebalance_timeout=config.max_poll_interval,
+                heartbeat_interval=config.heartbeat_interval,
+                request_timeout=self._cluster.request_timeout,
+            ),
+            rng.random,
+        )
+
+    @property
+    def member(self) -> Member | None:
+        """The member, or None for a simple consumer."""
+        return None if self._session is None else self._session.member
+
+    @property
+    def identity(self) -> tuple[str, Generation]:
+        """The group, and the identity for commits. CommitFailed while this consumer is not a member."""
+        self._check_member()
+        return self._config.group, self._generation()
+
+    # Life cycle
+
+    async def run(self) -> None:
+        """Be a member until `close`."""
+        try:
+            with self._stop:
+                async with trio.open_nursery() as nursery:
+                    if self._config.auto_commit:
+                        nursery.start_soon(self._auto_commit)
+                    if self._session is not None:
+                        nursery.start_soon(self._watch_user, self._session)
+                        await self._session.run()
+        finally:
+            self._stopped.set()
+
+    async def close(self, *, with_record_in_hand: bool) -> None:
+        """Commit what was read, give up the partitions, and leave. Takes a limited time, even if nobody answers."""
+        self._stop.cancel()
+        with trio.CancelScope(shield=True):
+            await self._stopped.wait()
+            places = frozenset(self._fetching.offsets)
+            if self._config.auto_commit:
+                with trio.move_on_after(_CLOSE_SECONDS) as patience:
+                    await self._commit_quietly(self._reader.consumed(with_record_in_hand=with_record_in_hand))
+                if patience.cancelled_caught:
+                    _log.warning(_NOT_COMMITTED, self._config.group, _CLOSE_SECONDS)
+            if self._session is not None:
+                await _call(self._config.on_revoked, places)
+                await self._session.leave()
+
+    async def _watch_user(self, session: GroupSession) -> None:
+        """Leave the group if the user does not come back in time, so that others can take its partitions."""
+        limit = self._config.max_poll_interval
+        seen, seen_at = self._reader.progress, trio.current_time()
+        with self._watching:
+            while True:
+                await trio.sleep(limit / _LOOKS)
+                progress, now = self._reader.progress, trio.current_time()
+                if progress is None or progress != seen:
+                    seen, seen_at = progress, now
+                elif now - seen_at >= limit and not self._user_is_away:
+                    self._user_is_away = True
+                    _log.warning(_AWAY, self._config.group, limit)
+                    session.depart()
+
+    def user_came_back(self) -> None:
+        """The user asks for the next record."""
+        if self._user_is_away and self._session is not None:
+            self._user_is_away = False
+            self._session.come_back()
+
+    # Requests of the session
+
+    async def take(self, places: frozenset[Place]) -> frozenset[Place]:
+        """See `GroupHost`."""
+        committed = await self._committed_while_member(places)
+        if committed is None:
+            return frozenset()
+        fresh = await self._begin_of(places - committed.keys())
+        if self.member is None or self.member.is_out:
+            return frozenset()
+        starts = committed | fresh
+        self._fetching.add(Position(*place, at.offset, epoch=at.leader_epoch) for place, at in starts.items())
+        self._fetching.withheld.update(places)
+        await _call(self._config.on_assigned, places)
+        self._fetching.withheld.difference_update(places)
+        if self._config.offset_reset == "none":
+            for place in fresh:
+                if self._fetching.position(*place) == UNKNOWN:  # otherwise the callback has chosen the start
+                    self._fetching.refuse(place, _no_start(place))
+        self._reader.fetch_more()
+        return places
+
+    async def _committed_while_member(self, places: frozenset[Place]) -> dict[Place, OffsetAndMetadata] | None:
+        """Like `committed`, but waits as long as brokers need. None if this consumer has left the group by then."""
+        attempts = 0
+        while True:
+            committed: dict[Place, OffsetAndMetadata] | None = None
+            try:
+                committed = await self.committed(places)
+            except TimedOut as error:
+                _log.warning("group %s: cannot get the committed offsets yet: %s", self._config.group, error)
+            except BrokerError as error:
+                if error.code not in _EPOCH_MOVED and not may_pass(error.code):
+                    raise
+                self._ask_for_epoch(error)
+            if self.member is None or self.member.is_out:
+                return None
+            if committed is not None:
+                return committed
+            await trio.sleep(retry_pause(attempts, self._cluster.rng.random()))
+            attempts += 1
+
+    async def _begin_of(self, fresh: frozenset[Place]) -> dict[Place, OffsetAndMetadata]:
+        """The place to begin without a committed offset. UNKNOWN if there is no leader to ask. Then it is looked up
+        while the other partitions are read.
+        """
+        reset_to = self._config.offset_reset
+        offsets = dict.fromkeys(sorted(fresh), OffsetAndMetadata(UNKNOWN))
+        if reset_to != "none" and fresh:
+            points: dict[Place, OffsetSpec] = dict.fromkeys(offsets, reset_to)
+            found = await ask_for_offsets(
+                self._cluster, points, read_committed=self._config.read_committed, patience=_START_PATIENCE
+            )
+            offsets |= {
+                place: OffsetAndMetadata(at.offset, leader_epoch=at.leader_epoch)
+                for place, at in found.items()
+                if isinstance(at, ListedOffset)
+            }
+        return offsets
+
+    async def starts(self, places: Iterable[Place]) -> dict[Place, OffsetAndMetadata]:
+        """The group's positions in these partitions. Partitions without one begin as configured."""
+        wanted = frozenset(places)
+        starts = await self.committed(wanted)
+        fresh = wanted - starts.keys()
+        reset_to = self._config.offset_reset
+        if fresh and reset_to == "none":
+            raise _no_start(min(fresh))
+        if fresh and reset_to != "none":
+            points: dict[Place, OffsetSpec] = dict.fromkeys(sorted(fresh), reset_to)
+            found = await list_offsets(self._cluster, points, read_committed=self._config.read_committed)
+            for place, offset in found.items():
+                if not isinstance(offset, ListedOffset):
+                    raise offset
+                starts[place] = OffsetAndMetadata(offset.offset, leader_epoch=offset.leader_epoch)
+        return starts
+
+    async def give_up(self, places: frozenset[Place], *, lost: bool) -> None:
+        """See `GroupHost`."""
+        config = self._config
+        self._losses += lost
+        await self._reader.rest(places, 0.0 if lost else config.max_poll_interval)
+        if not lost and config.auto_commit:
+            offsets = self._reader.consumed(with_record_in_hand=False)
+            await self._commit_quietly({place: offsets[place] for place in sorted(places) if place in offsets})
+        await _call((config.on_lost or config.on_revoked) if lost else config.on_revoked, places)
+        self._fetching.remove(places)
+        self._reader.fetch_more()
+
+    def membership_failed(self, error: ClientError) -> None:
+        """See `GroupHost`."""
+        self._watching.cancel()
+        self._reader.fail(error)
+
+    # Committing
+
+    async def commit(self, offsets: Mapping[Place, OffsetAndMetadata]) -> None:
+        """Commit these offsets. Raises the BrokerError of the first refused partition, CommitFailed, or TimedOut."""
+        if not offsets:
+            return
+        backoff = self._cluster.backoff(f"commit of group {self._config.group}")
+        async with self._committing:
+            losses = self._losses
+            while True:
+                self._check_member()
+                try:
+                    refused = await commit(self._coordinator, self._config.group, offsets, self._generation())
+                    break
+                except CommitFailed as error:
+                    self._ask_for_epoch(error)
+                    if error.code not in _EPOCH_MOVED or self.member is None or self.member.is_out:
+                        raise
+                    await backoff.wait(error)
+                    if self._losses != losses:
+                        raise
+        for refusal in refused.values():
+            raise refusal
+
+    def _ask_for_epoch(self, error: ClientError) -> None:
+        """The coordinator does not know this member's generation. The next heartbeat brings the current one."""
+        if self._session is not None:
+            self._session.member.fenced(error, trio.current_time())
+            self._session.changed()
+
+    async def committed(self, places: Iterable[Place]) -> dict[Place, OffsetAndMetadata]:
+        """The group's committed offsets of these partitions."""
+        return await fetch_committed(
+            self._coordinator, self._config.group, frozenset(places), generation=self._generation()
+        )
+
+    async def _auto_commit(self) -> None:
+        while True:
+            await trio.sleep(self._config.auto_commit_interval)
+            await self._commit_quietly(self._reader.consumed(with_record_in_hand=False))
+
+    async def _commit_quietly(self, offsets: Mapping[Place, int]) -> None:
+        """An automatic commit. If it fails, records may be read again, and the next commit may succeed.
+
+        Every position is committed, even without new records. Otherwise it could be lost at the next start, or when the
+        broker deletes old offsets.
+        """
+        epoch = self._fetching.epoch
+        places = {place: OffsetAndMetadata(at, leader_epoch=epoch(place)) for place, at in offsets.items()}
+        try:
+            await self.commit(places)
+        except ClientError as error:
+            _log.warning("the offsets of %d partitions are not committed: %s", len(places), error)
+
+    def _check_member(self) -> None:
+        """Refuse a commit from a former member. An empty group would accept it as a simple consumer's commit."""
+        member = self.member
+        if member is not None and member.generation.epoch <= 0:
+            raise CommitFailed(ErrorCode.UNKNOWN_MEMBER_ID, f"group {self._config.group}")
+
+    def _generation(self) -> Generation:
+        member = self.member
+        return NOBODY if member is None else member.generation

@@ -1,0 +1,387 @@
+"""The producer: `async with Producer(bootstrap) as producer: await producer.send("topic", b"value")`."""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import AsyncExitStack, asynccontextmanager
+from math import inf
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NoReturn, Self, Unpack
+
+import trio
+
+from barnabas.client.arguments.checked import checked_arguments
+from barnabas.client.background import Background
+from barnabas.client.cluster import Bootstrap, Cluster
+from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
+from barnabas.client.metadata import TopicView
+from barnabas.client.offsets import Place
+from barnabas.client.partitioner import StickyPartitioner, partition_for_key
+from barnabas.client.producer.accumulator import Batcher, BatcherConfig
+from barnabas.client.producer.producer_batch import record_size
+from barnabas.client.producer.receipts import Receipt as Receipt
+from barnabas.client.producer.receipts import RecordMetadata as RecordMetadata
+from barnabas.client.producer.record_arguments import Headers, as_bytes, destination, header_list, timestamp_ms
+from barnabas.client.producer.sender import Sender
+from barnabas.client.security import SecuritySettings, check_not_beside_cluster
+from barnabas.client.serializer import AnySerializer, LookUpFirst, serializers
+from barnabas.client.settings import check_acks, check_at_least, check_compression, settings_of
+from barnabas.client.wrong_loop import TrioClient
+from barnabas.protocol.types import Buffer
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from typing_extensions import TypeVar
+
+    from barnabas.client.consumer.consumer import Consumer
+    from barnabas.client.groups.committed import OffsetAndMetadata
+    from barnabas.client.groups.member import Generation
+    from barnabas.client.producer.transactions import Transactions
+
+    K = TypeVar("K", default=Buffer | None)
+    V = TypeVar("V", default=Buffer | None)
+else:
+    from typing import TypeVar
+
+    K, V = TypeVar("K"), TypeVar("V")
+
+_log: Final = logging.getLogger("barnabas.client")
+_NOT_OPEN: Final = "the producer is not open: use it inside its `async with` block"
+_SECONDS_AFTER_ERROR: Final = 5.0
+Acks = Literal["all", -1, 0, 1]
+CompressionName = Literal["none", "gzip", "snappy", "lz4", "zstd"]
+
+
+@checked_arguments
+class Producer(TrioClient, Generic[K, V]):
+    """Sends records in batches, in order within each partition. By default retries never store a record twice.
+
+    Open it with `async with`. The end of the block waits for records that are not yet acknowledged, at most for the
+    delivery timeout. After an exception it waits five seconds, and after Ctrl-C or a cancellation not at all. Receipts,
+    and the logger `barnabas.client`, report the records that failed.
+    """
+
+    @settings_of("Producer")
+    def __init__(
+        self,
+        bootstrap: Bootstrap | Cluster,
+        *,
+        acks: Acks = "all",
+        compression: CompressionName = "none",
+        linger: float = 0.0,
+        batch_size: int = 16384,
+        buffer_memory: int = 32 * 1024 * 1024,
+        enable_idempotence: bool | None = None,
+        delivery_timeout: float = 120.0,
+        request_timeout: float = 30.0,
+        key_serializer: AnySerializer[K] | None = None,
+        value_serializer: AnySerializer[V] | None = None,
+        transactional_id: str | None = None,
+        transaction_timeout: float = 60.0,
+        client_id: str = "barnabas-producer",
+        **security: Unpack[SecuritySettings],
+    ) -> None:
+        """Args, named as Kafka's settings:
+
+        bootstrap: host:port, or several in a list or with commas; or an open Cluster, which stays open.
+        acks: replicas that must have a record before it is acknowledged: "all" in-sync ones, 1 (the leader) or 0.
+        compression: the codec of batches: "none", "gzip", "snappy", "lz4" or "zstd".
+        linger: seconds to wait for more records before a batch is sent. Records also gather while another batch is
+            on its way.
+        batch_size: bytes of a batch before compression. A larger record gets a batch of its own.
+        buffer_memory: bytes that may wait for acknowledgement. When they are used up, `send` and `send_soon` wait.
+        enable_idempotence: retries never store a record twice. Needs acks="all", and is then on by default.
+        delivery_timeout: seconds until a record fails, retries included.
+        request_timeout: seconds that a broker has for an answer.
+        key_serializer, value_serializer: functions that turn keys and values into bytes or None. `send` raises their
+            errors.
+        transactional_id: turns on transactions: every record must then be sent inside `transaction()`. A later producer
+            with the same id ends this one's transaction.
+        transaction_timeout: seconds until the cluster aborts a transaction.
+        security: TLS and SASL, see SecuritySettings.
+        """
+        self._acks: Final = check_acks(acks, True if transactional_id is not None else enable_idempotence)
+        self._stack: Final = AsyncExitStack()
+        self._owned: Final = not isinstance(bootstrap, Cluster)
+        if not isinstance(bootstrap, Cluster):
+            bootstrap = Cluster(bootstrap, client_id=client_id, request_timeout=request_timeout, **security)
+        else:
+            check_not_beside_cluster(security)
+        self.cluster: Final[Cluster] = bootstrap
+        self._serializers: Final = serializers(key_serializer, value_serializer)
+        self._buffer_memory: Final = buffer_memory
+        check_at_least(
+            batch_size=(batch_size, 1),
+            buffer_memory=(buffer_memory, 1),
+            linger=(linger, 0),
+            delivery_timeout=(delivery_timeout, 0.001),
+        )
+        idempotent = self._acks == -1 if enable_idempotence is None else enable_idempotence
+        config = BatcherConfig(
+            batch_size,
+            linger,
+            delivery_timeout,
+            check_compression(compression),
+            idempotent,
+            transactional_id is not None,
+        )
+        self._batcher: Final = Batcher(config, self.cluster.rng.random)
+        self._transactions: Transactions | None = None
+        if transactional_id is not None:
+            from barnabas.client.producer.transactions import Transactions
+
+            self._transactions = Transactions(self.cluster, self._batcher, transactional_id, transaction_timeout)
+        self._sender: Final = Sender(self.cluster, self._batcher, self._acks, self._transactions)
+        self._flushes = 0
+        self._sticky: Final = StickyPartitioner(batch_size, self.cluster.rng.choice)
+        self._open = False
+        self._now: Callable[[], float] = trio.current_time
+
+    async def __aenter__(self) -> Self:
+        if self._owned:
+            await self._stack.enter_async_context(self.cluster)
+        nursery = await self._stack.enter_async_context(Background())
+        self._stack.push_async_exit(self._close)
+        nursery.start_soon(self._sender.run, nursery)
+        self._now = trio.lowlevel.current_clock().current_time  # called for each record, so skip trio's lookup
+        self._open = True
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None
+    ) -> bool | None:
+        return await self._stack.__aexit__(kind, error, tb)
+
+    async def send(
+        self,
+        topic: str,
+        value: V,
+        *,
+        key: K | None = None,
+        headers: Headers = (),
+        partition: int | None = None,
+        timestamp: int | datetime | None = None,
+    ) -> RecordMetadata:
+        """Send one record and wait until it is acknowledged. Call it from several tasks to fill batches.
+
+        Without `partition` the key chooses the partition; without a key, any partition is used. `timestamp` is in ms
+        or a datetime, by default now. Raises ClientError. If you cancel the call, the record is still sent.
+        """
+        receipt = await self.send_soon(topic, value, key=key, headers=headers, partition=partition, timestamp=timestamp)
+        return await receipt.wait()
+
+    async def send_soon(
+        self,
+        topic: str,
+        value: V,
+        *,
+        key: K | None = None,
+        headers: Headers = (),
+        partition: int | None = None,
+        timestamp: int | datetime | None = None,
+    ) -> Receipt:
+        """Send one record like `send`, but return a receipt at once instead of waiting for the acknowledgement.
+
+        Records of one task keep their order within a partition. The call waits while `buffer_memory` is full. It is a
+        checkpoint only once a batch.
+        """
+        if not self._open:
+            raise ClientClosed(_NOT_OPEN)
+        if self._sender.woken:
+            await trio.lowlevel.checkpoint()  # let the sender run: it has had work since a batch was started
+        if topic.__class__ is not str or (partition is not None and partition.__class__ is not int):
+            topic, partition = destination(topic, partition)
+        key_bytes: Any = key
+        value_bytes: Any = value
+        if self._serializers is not None:
+            try:
+                key_bytes, value_bytes = self._serializers.apply(topic, key, value)
+            except LookUpFirst as missing:
+                key_bytes, value_bytes = await self._serializers.apply_after(missing, topic, key, value)
+        if key_bytes is not None and key_bytes.__class__ is not bytes:
+            key_bytes = as_bytes(key_bytes, "key", self._serializers)
+        if value_bytes is not None and value_bytes.__class__ is not bytes:
+            value_bytes = as_bytes(value_bytes, "value", self._serializers)
+        pairs = () if headers == () else header_list(headers)
+        size = record_size(key_bytes, value_bytes, pairs)
+        now = self._now()
+        known = self.cluster.known_topic(topic, now)
+        if known is None or (partition is not None and partition not in known.partitions):
+            known = await self._ask_for(topic, partition)
+            now = self._now()
+        if partition is not None:
+            number = partition
+        elif key_bytes is not None:
+            number = partition_for_key(key_bytes, len(known.partitions))
+        else:
+            number = self._sticky.partition(known, size)
+        if self._batcher.buffered + size > self._buffer_memory:
+            await self._wait_for_room(size)
+            now = self._now()
+        if not self._open:
+            raise ClientClosed(_NOT_OPEN)
+        if self._transactions is not None:
+            self._transactions.check_open()
+        stamp = time.time_ns() // 1_000_000 if timestamp is None else timestamp_ms(timestamp)
+        batch, index, new = self._batcher.append(topic, number, stamp, key_bytes, value_bytes, pairs, size, now)
+        if new:
+            self._sender.ended[batch] = trio.Event()
+            self._sender.wake()
+        return Receipt(batch, index, stamp, self._sender.ended[batch])
+
+    async def _ask_for(self, topic: str, partition: int | None) -> TopicView:
+        """The topic's metadata. It must have this partition."""
+        known = await self.cluster.topic(topic, create=True)
+        if partition is not None and partition not in known.partitions:
+            await self.cluster.check_partition(topic, partition)
+        return known
+
+    async def _wait_for_room(self, size: int) -> None:
+        """Wait until the buffer has room for a record of this size. A record that can never fit is sent alone."""
+        while self._open and self._batcher.buffered and self._batcher.buffered + size > self._buffer_memory:
+            await self._sender.room.wait()
+
+    async def flush(self) -> None:
+        """Wait until every record that was sent is acknowledged or has failed."""
+        self._flushes += 1
+        self._batcher.flushing = True
+        self._sender.wake()
+        try:
+            for event in list(self._sender.ended.values()):
+                await event.wait()
+        finally:
+            self._flushes -= 1
+            self._batcher.flushing = self._flushes > 0
+
+    @asynccontextmanager
+    async def transaction(self) -> AsyncIterator[None]:
+        """Send the records of the block in one transaction. At its end `read_committed` consumers see all of them. If
+        the block or one of its records fails, they see none.
+
+        Raises TransactionAborted if a record could not be written; ProducerFenced; ClientError.
+        """
+        await self.begin_transaction()
+        try:
+            yield
+        except BaseException:
+            await self.abort_transaction()
+            raise
+        await self.commit_transaction()
+
+    async def begin_transaction(self) -> None:
+        """Begin a transaction. `transaction()` begins and ends it for you."""
+        await self._transactional().begin()
+
+    async def commit_transaction(self) -> None:
+        """Wait until all records are acknowledged, and commit the transaction.
+
+        If the call raises TimedOut or is cancelled, the transaction may or may not be committed. Call it again until it
+        returns. The producer can do nothing else until then. If it is cancelled before all records are acknowledged,
+        the transaction is aborted.
+        """
+        transactions = self._transactional()
+        if not transactions.is_committing:
+            await self._flush_to_commit(transactions)
+        try:
+            await transactions.end(commit=True)
+        except trio.Cancelled:
+            # The coordinator may have received the request. Ask again, because the next transaction needs the epoch
+            # after it.
+            await transactions.end_in_time(commit=True)
+            if transactions.is_open:
+                await self._abort(transactions)
+            raise
+        except ClientError as error:
+            if transactions.is_open:
+                await self._aborted(transactions, error)
+            raise
+
+    async def _flush_to_commit(self, transactions: Transactions) -> None:
+        transactions.check_open()
+        try:
+            await self.flush()
+        except BaseException:
+            await self._abort(transactions)
+            raise
+        if (failure := self._batcher.failure) is not None:
+            await self._aborted(transactions, failure)
+
+    async def _aborted(self, transactions: Transactions, failure: ClientError) -> NoReturn:
+        from barnabas.client.producer.transactions import TransactionAborted
+
+        await self._abort(transactions)
+        raise TransactionAborted(f"the transaction was aborted: {failure}") from failure
+
+    async def abort_transaction(self) -> None:
+        """Abort the transaction, within a bounded time. Fails only if a commit was begun and had no answer."""
+        transactions = self._transactional()
+        if transactions.is_committing:
+            transactions.check_open()
+        await self._abort(transactions)
+
+    async def _abort(self, transactions: Transactions) -> None:
+        """Fail the batches that are still pending, and abort."""
+        self._sender.fail_all("the transaction was aborted")
+        await transactions.end_in_time(commit=False)
+
+    async def send_offsets(
+        self, consumer: Consumer[Any, Any], offsets: Mapping[Place, int | OffsetAndMetadata] | None = None
+    ) -> None:
+        """Commit the consumer's offsets in the open transaction, by default those of all records that it has read.
+
+        The consumer needs `enable_auto_commit=False`. Raises CommitFailed if the consumer has left its group, or lost a
+        partition that it read in this transaction. Let this error leave the `transaction()` block to abort it, and call
+        `consumer.rewind()` to go back to the committed offsets.
+        """
+        chosen: Mapping[Place, int | OffsetAndMetadata]
+        try:
+            chosen = consumer.with_epochs(consumer.consumed_in_transaction()) if offsets is None else offsets
+        except ClientError as error:
+            self._spoil_transaction(error)
+            raise
+        await self.send_offsets_of(*consumer.group_metadata, chosen)
+        consumer.settle()
+
+    async def send_offsets_of(
+        self, group: str, member: Generation, offsets: Mapping[Place, int | OffsetAndMetadata]
+    ) -> None:
+        """Like `send_offsets`, for a consumer that runs elsewhere and gave you its `group_metadata`."""
+        from barnabas.client.groups.committed import OffsetAndMetadata
+
+        chosen = {
+            place: at if isinstance(at, OffsetAndMetadata) else OffsetAndMetadata(at) for place, at in offsets.items()
+        }
+        await self._transactional().commit_offsets(group, chosen, member)
+
+    def _spoil_transaction(self, error: ClientError) -> None:
+        """The open transaction can only be aborted now, even if the user catches the error."""
+        self._batcher.failure = self._batcher.failure or error
+
+    def _transactional(self) -> Transactions:
+        if self._transactions is None:
+            raise ConfigurationError("this producer has no transactions: give it a transactional_id")
+        return self._transactions
+
+    def _patience_after(self, error: BaseException | None) -> float:
+        """Seconds to wait for the remaining records, if the block ends with this error."""
+        if error is None or isinstance(error, SystemExit):
+            return inf
+        return _SECONDS_AFTER_ERROR if isinstance(error, Exception) and self._transactions is None else 0.0
+
+    async def _close(
+        self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None
+    ) -> None:
+        before = self._batcher.lost_records
+        self._sender.is_logging_losses = False
+        try:
+            if patience := self._patience_after(error):
+                with trio.move_on_after(patience):
+                    await self.flush()
+        finally:
+            self._open = False
+            self._sender.fail_all("the producer was closed before the record was acknowledged")
+            if lost := self._batcher.lost_records - before:
+                _log.warning("the producer closed with unacknowledged records (%d): %s", lost, self._batcher.last_loss)

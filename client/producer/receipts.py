@@ -1,0 +1,96 @@
+"""A producer's receipts for records that are under way, and the results of those that are acknowledged."""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import dataclass
+from typing import Final
+from weakref import WeakKeyDictionary, finalize
+
+import trio
+
+from barnabas.client.errors import ClientError
+from barnabas.client.producer.producer_batch import Batch, InPieces, Written
+
+_log: Final = logging.getLogger("barnabas.client")
+_warnings: Final[WeakKeyDictionary[trio.Event, finalize[..., trio.Event]]] = WeakKeyDictionary()
+"""The pending warning for each failed batch, by the event that its receipts share."""
+
+
+@dataclass(frozen=True, slots=True)
+class RecordMetadata:
+    """The position of a record in the log.
+
+    `offset` is -1 if the broker does not report it (acks=0). `timestamp` is in ms.
+    """
+
+    topic: str
+    partition: int
+    offset: int
+    timestamp: int
+
+
+class Receipt:
+    """The receipt of a record that is being sent."""
+
+    __slots__ = ("_batch", "_ended", "_index", "_timestamp")
+
+    def __init__(self, batch: Batch, index: int, timestamp: int, ended: trio.Event) -> None:
+        self._batch: Final = batch
+        self._index: Final = index
+        self._timestamp: Final = timestamp
+        self._ended: Final = ended
+
+    @property
+    def ended(self) -> bool:
+        """Whether the record has been acknowledged or has failed."""
+        return self._ended.is_set()
+
+    async def wait(self) -> RecordMetadata:
+        """Wait until the record is acknowledged. Raises ClientError if it fails."""
+        await self._ended.wait()
+        return self.result()
+
+    def result(self) -> RecordMetadata:
+        """Like `wait`, for a record that has `ended`."""
+        batch = self._batch
+        outcome, index = batch.find(self._index)
+        match outcome:
+            case Written(base, append_time):
+                offset = base + index if base >= 0 else -1
+                timestamp = self._timestamp if append_time < 0 else append_time
+                return RecordMetadata(batch.topic, batch.partition, offset, timestamp)
+            case ClientError() as error:
+                if (warning := _warnings.pop(self._ended, None)) is not None:
+                    warning.detach()
+                raise error.again()
+        raise AssertionError(f"{batch} ended without an outcome")
+
+
+class UnnoticedLosses:
+    """Warns about records that failed, if the program drops their receipts without getting the error.
+
+    A partition causes one warning, and no other until it has accepted a batch again.
+    """
+
+    def __init__(self) -> None:
+        self._warned: Final[set[tuple[str, int]]] = set()
+
+    def note(self, batch: Batch, ended: trio.Event) -> None:
+        """This batch has ended. `ended` lives as long as one of its receipts."""
+        place = (batch.topic, batch.partition)
+        if (error := _first_error(batch)) is None:
+            self._warned.discard(place)
+        else:
+            _warnings[ended] = finalize(ended, self._warn, place, str(error))
+
+    def _warn(self, place: tuple[str, int], why: str) -> None:
+        if place not in self._warned:
+            self._warned.add(place)
+            _log.warning("records were not written, and the program did not check their receipts: %s", why)
+
+
+def _first_error(batch: Batch) -> ClientError | None:
+    if isinstance(batch.outcome, InPieces):
+        return next(filter(None, map(_first_error, batch.outcome.pieces)), None)
+    return batch.outcome if isinstance(batch.outcome, ClientError) else None

@@ -1,0 +1,97 @@
+"""BrokerHeartbeat: fencing, unfencing and controlled shutdown, as brokers ask for them (KIP-631).
+
+    fenced    -- wants to serve, and has replayed its own registration    -> unfenced
+    unfenced  -- wants to stop, and leads something                       -> in controlled shutdown
+    unfenced  -- wants to stop, and leads nothing; or wants to be fenced  -> fenced
+    in controlled shutdown -- leads nothing, and the others know          -> fenced
+
+If a fenced broker wants to stop, the answer tells it to do so. After a controlled shutdown it stays fenced until it
+registers again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+from barnabas.controller.brokers.directories import directories_failed, first_records_written
+from barnabas.controller.brokers.registration import begin_shutdown, fence, unfence
+from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.state import ControllerState
+from barnabas.metadata.cluster import BrokerRegistration
+from barnabas.metadata.records import BrokerRegistrationChangeRecord, MetadataRecord
+from barnabas.metadata.topics import PartitionKey
+from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
+from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest
+from barnabas.replicated.runtime import Result
+
+_Change = Callable[[ControllerState, int], Iterator[MetadataRecord]]
+
+
+def handle_broker_heartbeat(
+    state: ControllerState, request: BrokerHeartbeatRequest, context: RequestContext
+) -> Result[MetadataRecord, HeartbeatAnswer]:
+    """v1 added the failed log directories.
+
+    The time of the heartbeat is noted in `state.heartbeats`, and the load in `state.loads`. Neither is replicated, so
+    this needs no records.
+    """
+    broker = state.registered(request.broker_id, request.broker_epoch)
+    caught_up = request.current_metadata_offset >= broker.epoch
+    change = _wanted(state, broker, request, caught_up)
+    state.heartbeats.heard(broker.id, request.current_metadata_offset, context.now)
+    state.loads.heard_rooms(broker.id, request.rooms if isinstance(request, Heartbeat) else ())
+    if change is not None:
+        records = [*change(state, broker.id)]
+    else:
+        records = [*directories_failed(state, broker, request.offline_log_dirs)]
+        cordoned = request.cordoned_log_dirs
+        if cordoned is not None and set(cordoned) != set(broker.cordoned):
+            records.append(
+                BrokerRegistrationChangeRecord(
+                    broker_id=broker.id, broker_epoch=broker.epoch, cordoned_log_dirs=tuple(cordoned)
+                )
+            )
+    # A broker must get its answer quickly, even if the disks are slow to commit other requests.
+    is_committed = state.committed_image.cluster.broker(broker.id) == broker
+    fenced = change is fence or (broker.fenced and change is not unfence)
+    response = HeartbeatAnswer(
+        is_caught_up=caught_up,
+        is_fenced=fenced,
+        should_shut_down=fenced and request.want_shut_down,
+        load_from=NOTHING_WANTED if broker.fenced else state.loads.heard(broker.id, _load(request), context.now),
+    )
+    waits = bool(records) or not is_committed
+    records += first_records_written(state, broker.id, _written(state, request))
+    return Result(records, response, atomic=False, is_committed=is_committed, waits=waits)
+
+
+def _wanted(
+    state: ControllerState, broker: BrokerRegistration, request: BrokerHeartbeatRequest, caught_up: bool
+) -> _Change | None:
+    """The state change that the broker asks for, if it is allowed now."""
+    if broker.fenced:
+        stays = request.want_fence or request.want_shut_down or broker.in_controlled_shutdown
+        return unfence if caught_up and not stays else None
+    if request.want_fence:
+        return fence
+    if not request.want_shut_down:
+        return None
+    if broker.id in state.image.topics.led:
+        return begin_shutdown
+    return fence if not broker.in_controlled_shutdown or state.heartbeats.may_stop(broker.id) else None
+
+
+def _written(state: ControllerState, request: BrokerHeartbeatRequest) -> list[PartitionKey]:
+    """The partitions that may have records. A broker of an older release does not say, so all of its partitions may."""
+    broker_id = request.broker_id
+    if isinstance(request, Heartbeat) and request.written is not None:
+        state.older_brokers.discard(broker_id)
+        return [(each.topic_id, each.partition_index) for each in request.written]
+    if broker_id in state.older_brokers:
+        return []
+    state.older_brokers.add(broker_id)
+    return [partition.key for partition in state.image.topics.hosted_by(broker_id) if partition.blank]
+
+
+def _load(request: BrokerHeartbeatRequest) -> Heartbeat.LoadPart | None:
+    return request.load if isinstance(request, Heartbeat) else None

@@ -1,0 +1,4 @@
+"""Decisions on ACLs, users, delegation tokens and quotas.
+
+Pure. They read `state`, and return records.
+"""

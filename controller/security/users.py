@@ -1,0 +1,89 @@
+"""AlterUserScramCredentials: sets and removes users' SCRAM credentials (KIP-554).
+
+A user who loses the last credential loses the delegation tokens too: those that the user owns, and those that the user
+requested for others and so has the password of.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, TypeAlias
+
+from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.state import ControllerState
+from barnabas.metadata.records import MetadataRecord, RemoveDelegationTokenRecord, RemoveUserScramCredentialRecord
+from barnabas.metadata.users import LEAST_ITERATIONS, MOST_ITERATIONS, SCRAM_MECHANISMS, credential_of
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.messages.alter_user_scram_credentials import (
+    AlterUserScramCredentialsRequest,
+    AlterUserScramCredentialsResponse,
+)
+from barnabas.replicated.runtime import Result
+
+Deletion: TypeAlias = AlterUserScramCredentialsRequest.ScramCredentialDeletion
+Upsertion: TypeAlias = AlterUserScramCredentialsRequest.ScramCredentialUpsertion
+
+
+def handle_alter_user_scram_credentials(
+    state: ControllerState, request: AlterUserScramCredentialsRequest, _: RequestContext
+) -> Result[MetadataRecord, AlterUserScramCredentialsResponse]:
+    """A request may have one change per user. If one change is refused, the others are still made."""
+    outcomes: dict[str, MetadataRecord | WireError] = {}
+    changes: list[Deletion | Upsertion] = [*request.deletions, *request.upsertions]
+    for change in changes:
+        if change.name not in outcomes:
+            try:
+                outcomes[change.name] = _decide(state, change)
+            except WireError as error:
+                outcomes[change.name] = error.with_traceback(None)
+        elif not isinstance(outcomes[change.name], WireError):
+            outcomes[change.name] = _TWICE
+    records = [outcome for outcome in outcomes.values() if not isinstance(outcome, WireError)]
+    return Result(
+        [*_tokens_of_removed(state, records), *records],
+        AlterUserScramCredentialsResponse(
+            results=[
+                AlterUserScramCredentialsResponse.AlterUserScramCredentialsResult(
+                    user=user,
+                    error_code=outcome.code if isinstance(outcome, WireError) else ErrorCode.NONE,
+                    error_message=outcome.message if isinstance(outcome, WireError) else None,
+                )
+                for user, outcome in outcomes.items()
+            ]
+        ),
+    )
+
+
+_TWICE: Final = WireError(ErrorCode.DUPLICATE_RESOURCE, "A user credential cannot be altered twice in the same request")
+
+
+def _tokens_of_removed(state: ControllerState, records: list[MetadataRecord]) -> Iterator[MetadataRecord]:
+    users = state.image.users
+    removed = {
+        f"User:{record.name}"
+        for record in records
+        if isinstance(record, RemoveUserScramCredentialRecord) and len(users.of(record.name)) == 1
+    }
+    for token_id, token in sorted(users.tokens.items()) if removed else ():
+        if token.owner in removed or token.requester in removed:
+            yield RemoveDelegationTokenRecord(token_id=token_id)
+
+
+def _decide(state: ControllerState, change: Deletion | Upsertion) -> MetadataRecord:
+    state.check_upgraded("SCRAM")
+    if not change.name:
+        raise WireError(ErrorCode.UNACCEPTABLE_CREDENTIAL, "Username must not be empty")
+    if change.mechanism not in SCRAM_MECHANISMS:
+        raise WireError(ErrorCode.UNSUPPORTED_SASL_MECHANISM, "Unknown SCRAM mechanism")
+    if isinstance(change, AlterUserScramCredentialsRequest.ScramCredentialDeletion):
+        if (change.mechanism, change.name) not in state.image.users.credentials:
+            text = "Attempt to delete a user credential that does not exist"
+            raise WireError(ErrorCode.RESOURCE_NOT_FOUND, text)
+        return RemoveUserScramCredentialRecord(name=change.name, mechanism=change.mechanism)
+    if change.iterations < LEAST_ITERATIONS:
+        raise WireError(ErrorCode.UNACCEPTABLE_CREDENTIAL, "Too few iterations")
+    if change.iterations > MOST_ITERATIONS:
+        raise WireError(ErrorCode.UNACCEPTABLE_CREDENTIAL, "Too many iterations")
+    return credential_of(
+        change.name, change.mechanism, bytes(change.salt), bytes(change.salted_password), change.iterations
+    )

@@ -1,0 +1,1 @@
+"""Reads and writes `_schemas`, with the ordinary client."""

@@ -1,0 +1,60 @@
+"""The registry's API over HTTP: bodies, JSON, errors."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from typing import Any, Final
+from urllib.parse import parse_qs, unquote
+
+from barnabas.registry.errors import RegistryError
+from barnabas.registry.permissions import EVERYTHING, Rights
+from barnabas.registry.rest.api import Api, Call, Plain, read_json
+from barnabas.registry.rest.apicurio import pages as apicurio
+from barnabas.registry.rest.response_cache import KeptAnswers
+from barnabas.server.http.server import Answer, Handler, HttpError, HttpRequest
+
+_TYPE: Final = "application/vnd.schemaregistry.v1+json"
+
+
+def handler(api: Api, most_bytes: int, rights: Rights = EVERYTHING, *, kept: KeptAnswers | None = None) -> Handler:
+    """Answers the requests of a user with these rights. A larger body is refused.
+
+    `kept`: a response cache that all users share. Without it, every response is computed.
+    """
+
+    async def answer(request: HttpRequest) -> Answer:
+        path = [unquote(part) for part in request.path.strip("/").split("/")] if request.path.strip("/") else []
+        query = parse_qs(request.query, keep_blank_values=True)
+        try:
+            text = await request.read(most_bytes) if request.method in ("POST", "PUT") else None
+        except HttpError as error:  # the body is too large, for example
+            return _answer(error.answer.status, {"error_code": error.answer.status, "message": str(error)})
+        call = Call(request.method, path, query, text, rights)
+        if path[: len(apicurio.ROOT)] == apicurio.ROOT:
+            return await apicurio.answer(api, call, request)
+        try:
+            return _answer(200, await api.answer(call if text is None else replace(call, body=read_json(text))))
+        except RegistryError as error:
+            return _answer(error.status, {"error_code": error.code, "message": error.text})
+
+    if kept is None:
+        return answer
+
+    async def answer_or_repeat(request: HttpRequest) -> Answer:
+        if request.method != "GET":
+            return await answer(request)
+        question = (id(rights), request.path, request.query)  # whatever these rights are, they are the same next time
+        known, changes = kept.find(question), kept.changes
+        if known is None:
+            known = await answer(request)
+            if known.status == 200:
+                kept.keep(question, known, changes)
+        return known
+
+    return answer_or_repeat
+
+
+def _answer(status: int, found: Any) -> Answer:
+    text = found.text if isinstance(found, Plain) else json.dumps(found, ensure_ascii=False, separators=(",", ":"))
+    return Answer(status, _TYPE, text.encode("utf-8", "replace"))

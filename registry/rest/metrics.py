@@ -1,0 +1,76 @@
+"""Counts the registry's requests, and publishes these counts and the log reader's state on `/metrics`."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter, defaultdict
+from typing import Final
+
+from barnabas.registry.errors import RegistryError
+from barnabas.registry.log.reader import LogReader
+from barnabas.registry.rest.routes import find_route
+from barnabas.server.http.server import Answer, Handler, HttpError, HttpRequest
+from barnabas.server.monitoring.metrics import Histogram, Metrics
+
+_OTHER: Final = "other"
+"""The label for requests that match no route."""
+
+
+class RequestStatistics:
+    """The time and the status of each answer, by route."""
+
+    def __init__(self) -> None:
+        self.seconds: Final[defaultdict[str, Histogram]] = defaultdict(Histogram)
+        self.answers: Final[Counter[tuple[str, ...]]] = Counter()
+        """By route and status."""
+
+    def measured(self, handle: Handler) -> Handler:
+        """The same handler, whose requests are counted here."""
+
+        async def measured(request: HttpRequest) -> Answer:
+            began, status = time.perf_counter(), 500
+            try:
+                answer = await handle(request)
+                status = answer.status
+                return answer
+            except HttpError as error:
+                status = error.answer.status
+                raise
+            finally:
+                route = _route(request)
+                self.seconds[route].observe(time.perf_counter() - began)
+                self.answers[route, str(status)] += 1
+
+        return measured
+
+
+def _route(request: HttpRequest) -> str:
+    """The request's route, which is the same in all contexts."""
+    parts = request.path.strip("/").split("/") if request.path.strip("/") else []
+    try:
+        return find_route(request.method, parts[2:] if len(parts) > 2 and parts[0] == "contexts" else parts)
+    except RegistryError:
+        return _OTHER
+
+
+def add_registry_metrics(metrics: Metrics, reader: LogReader, requests: RequestStatistics) -> None:
+    """Add the registry's metrics to the metrics page."""
+    state = reader.state
+    metrics.counter("barnabas_registry_requests", "Requests answered", lambda: requests.answers, ["route", "status"])
+    metrics.histogram(
+        "barnabas_registry_request_seconds",
+        "Time from a request's head until its answer is ready to send",
+        lambda: {(route,): seconds for route, seconds in requests.seconds.items()},
+        ["route"],
+    )
+    metrics.gauge("barnabas_registry_subjects", "Subjects, deleted ones too", lambda: len(list(state.subjects)))
+    metrics.gauge("barnabas_registry_schemas", "Different schemas, deleted ones too", lambda: state.schema_count)
+    metrics.gauge(
+        "barnabas_registry_applied_offset",
+        "The offset of the last applied record of the schemas' topic, -1 before the first",
+        lambda: reader.next - 1,
+    )
+    metrics.counter(
+        "barnabas_registry_records_skipped", "Records that could not be read, see the log", lambda: reader.skipped
+    )
+    metrics.gauge("barnabas_registry_ready", "1 once all schemas have been read", lambda: float(reader.is_ready))

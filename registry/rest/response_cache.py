@@ -1,0 +1,48 @@
+"""Caches recent responses to read requests, as they were sent, until the registry's state changes.
+
+Many consumers start at once, and all ask for the same few schemas.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from typing import Final
+
+from barnabas.registry.state import State
+from barnabas.server.http.server import Answer
+
+_MOST_BYTES: Final = 4 * 1024 * 1024
+_OVERHEAD: Final = 500
+"""Bytes that an answer takes besides its body."""
+
+
+class KeptAnswers:
+    """See the module's text. The answers must follow from the state alone."""
+
+    def __init__(self, state: State, most_bytes: int = _MOST_BYTES) -> None:
+        self._state: Final = state
+        self._most_bytes: Final = most_bytes
+        self._answers: Final[dict[Hashable, Answer]] = {}
+        self._bytes = 0
+        self.changes = state.changes
+        """The state's `changes` count that the cached answers belong to."""
+
+    def find(self, question: Hashable) -> Answer | None:
+        """The cached answer, if it is still valid."""
+        if self.changes != self._state.changes:
+            self._forget()
+        return self._answers.get(question)
+
+    def keep(self, question: Hashable, answer: Answer, changes: int) -> None:
+        """`changes`: the state's count from before the answer was computed. The answer may be outdated by now."""
+        size = len(answer.body) + _OVERHEAD
+        if changes != self._state.changes or size > self._most_bytes:
+            return
+        if changes != self.changes or self._bytes + size > self._most_bytes:
+            self._forget()
+        self._answers[question] = answer
+        self._bytes += size
+
+    def _forget(self) -> None:
+        self._answers.clear()
+        self._bytes, self.changes = 0, self._state.changes

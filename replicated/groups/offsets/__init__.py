@@ -1,0 +1,1 @@
+"""Committed offsets, and those in open transactions. Pure."""

@@ -1,0 +1,98 @@
+"""The names of users who log in with Kerberos: their principals, and `sasl.kerberos.principal.to.local.rules`. A core.
+
+alice/admin@EXAMPLE.COM                   a principal: the name, perhaps a second part, and the realm
+DEFAULT                                   makes `alice` of it, if the realm is the node's own
+RULE:[2:$1.$2@$0](.*@EXAMPLE.COM)s/@.*//  makes `alice.admin` of it
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+_RULE: Final = re.compile(
+    r"DEFAULT|RULE:\[(?P<parts>\d+):(?P<format>[^\]]*)\](?:\((?P<match>[^)]*)\))?"
+    r"(?:s/(?P<old>[^/]*)/(?P<new>[^/]*)/(?P<all>g)?)?/?(?P<case>[LU])?"
+)
+_PRINCIPAL: Final = re.compile("([^/@]*(?:/[^/@]*)?)@([^/@]*)")
+"""Kafka refuses principals with more parts, and so `admin/a/b` cannot become `admin`."""
+_IN_JAVA: Final = re.compile(r"\\(.)|\$(\d)")
+"""In a replacement, `$1` is a group, and a backslash escapes the next character."""
+_NOT_SIMPLE: Final = re.compile("[/@]")
+
+
+@dataclass(frozen=True, slots=True)
+class Rule:
+    """One rule. Without a `form` it is DEFAULT."""
+
+    parts: int = 0
+    form: str | None = None
+    match: re.Pattern[str] | None = None
+    old: re.Pattern[str] | None = None
+    new: str = ""
+    count: int = 1
+    case: str = ""
+
+    def apply(self, names: Sequence[str], realm: str, own_realm: str) -> str | None:
+        """The user's name, or None if the rule does not match this principal."""
+        if self.form is None:
+            return names[0] if realm == own_realm else None
+        if len(names) != self.parts:
+            return None
+        given = (realm, *names)
+        text = re.sub(r"\$(\d)", lambda found: given[int(found[1])], self.form)
+        if self.match is not None and not self.match.fullmatch(text):
+            return None
+        if self.old is not None:
+            text = self.old.sub(self.new, text, count=self.count)
+        return {"L": text.lower(), "U": text.upper()}.get(self.case, text)
+
+
+def parse_rules(texts: Iterable[str]) -> list[Rule]:
+    """Raises ValueError with the reason if a rule is malformed."""
+    return [_parse(text.strip()) for text in texts]
+
+
+def _parse(text: str) -> Rule:
+    found = _RULE.fullmatch(text)
+    if found is None:
+        raise ValueError(f"{text!r} is neither DEFAULT nor RULE:[parts:format](match)s/old/new/g")
+    if found["format"] is None:
+        return Rule()
+    parts = int(found["parts"])
+    if any(int(number) > parts for number in re.findall(r"\$(\d)", found["format"])):
+        raise ValueError(f"{text!r} has more parts than [{parts}:...] says")
+    try:
+        rule = Rule(
+            parts,
+            found["format"],
+            None if found["match"] is None else re.compile(found["match"], re.ASCII),
+            None if found["old"] is None else re.compile(found["old"], re.ASCII),
+            _IN_JAVA.sub(_in_python, found["new"] or ""),
+            0 if found["all"] else 1,
+            found["case"] or "",
+        )
+        if rule.old is not None:
+            rule.old.sub(rule.new, "")  # finds a group that does not exist
+    except re.error as error:
+        raise ValueError(f"{text!r}: {error}") from None
+    return rule
+
+
+def _in_python(found: re.Match[str]) -> str:
+    return f"\\g<{found[2]}>" if found[2] else found[1].replace("\\", "\\\\")
+
+
+def local_name(principal: str, rules: Iterable[Rule], own_realm: str) -> str | None:
+    """The user's name by the first rule that matches the principal. None: the user cannot log in."""
+    parsed = _PRINCIPAL.fullmatch(principal)
+    if parsed is None:
+        return None
+    names, realm = parsed[1].split("/"), parsed[2]
+    for rule in rules:
+        found = rule.apply(names, realm, own_realm)
+        if found is not None:
+            return None if _NOT_SIMPLE.search(found) or not found else found
+    return None

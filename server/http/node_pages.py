@@ -1,0 +1,66 @@
+"""A node's pages, for people and probes: `/metrics`, `/health/live`, `/health/ready`, `/status`."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Final
+
+from barnabas.server.http.server import Answer, Handler, HttpRequest, json_answer, text_answer
+from barnabas.server.monitoring.metrics import Metrics
+from barnabas.server.settings.provided_values import hidden, hidden_within
+
+_PROMETHEUS: Final = "text/plain; version=0.0.4; charset=utf-8"
+
+Page = Callable[[], Answer | Awaitable[Answer]]
+
+
+def node_pages(
+    metrics: Metrics, missing: Callable[[], Sequence[str]], status: Callable[[], Mapping[str, object]]
+) -> dict[str, Page]:
+    """The pages by path.
+
+    `missing` returns the things that the node is still waiting for, or nothing if it is ready. `status` is for
+    `/status`.
+    """
+
+    def ready() -> Answer:
+        lacks = [hidden(reason) for reason in missing()]
+        return json_answer(503 if lacks else 200, {"ready": not lacks, "missing": lacks})
+
+    async def metrics_page() -> Answer:
+        return Answer(200, _PROMETHEUS, await metrics.page())
+
+    return {
+        "/metrics": metrics_page,
+        "/health/live": lambda: json_answer(200, {"live": True}),
+        "/health/ready": ready,
+        "/status": lambda: json_answer(200, hidden_within(status())),
+    }
+
+
+def show(pages: Mapping[str, Page]) -> Handler:
+    """A handler that only shows pages."""
+
+    async def handle(request: HttpRequest) -> Answer:
+        page = pages.get(request.path)
+        if page is None:
+            return text_answer(404, f"not found; there are {', '.join(sorted(pages))}")
+        if request.method not in ("GET", "HEAD"):
+            text = text_answer(405, "only GET and HEAD")
+            return Answer(text.status, text.content_type, text.body, (("Allow", "GET, HEAD"),))
+        answer = page()
+        return answer if isinstance(answer, Answer) else await answer
+
+    return handle
+
+
+def route(handlers: Mapping[str, Handler], otherwise: Handler) -> Handler:
+    """A handler that routes each request by the prefix of its path."""
+
+    async def handle(request: HttpRequest) -> Answer:
+        for beginning, handler in handlers.items():
+            if request.path.startswith(beginning):
+                return await handler(request)
+        return await otherwise(request)
+
+    return handle

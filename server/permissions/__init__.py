@@ -1,1 +1,0 @@
-"""The permissions that each API needs, and the guard that checks them. None of this runs without an authorizer."""

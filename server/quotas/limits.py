@@ -1,0 +1,188 @@
+"""Client quotas: which limit applies to a client, and how long the client must pause if it exceeds the limit. A core.
+
+Of all entities that match a client, the most specific one with a limit applies, in Kafka's order. A user's limit is
+shared by all of that user's clients. A client id's limit is shared by all users with that id. A default gives each user
+or client id a separate limit.
+
+A pause holds up only one connection, and a client can open another. So a consumer's quota also limits each answer
+before it is read. A producer's request has already arrived when it is counted, so each new connection gets one request
+through, as in Apache Kafka.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Final
+
+from barnabas.metadata.quotas import (
+    CLIENT_ID,
+    CONNECTION_CREATION_RATE,
+    CONSUMER_BYTE_RATE,
+    CONTROLLER_MUTATION_RATE,
+    IP,
+    PRODUCER_BYTE_RATE,
+    REQUEST_PERCENTAGE,
+    USER,
+    Entity,
+    QuotasImage,
+)
+from barnabas.server.quotas.token_bucket import ForgetfulBucket, TokenBucket
+
+_FORGET_ABOVE: Final = 100
+_SHORTEST_PAUSE: Final = 0.001
+"""Seconds. Answers name pauses in whole milliseconds."""
+_KEYS: Final[tuple[str, ...]] = (
+    PRODUCER_BYTE_RATE,
+    CONSUMER_BYTE_RATE,
+    REQUEST_PERCENTAGE,
+    CONTROLLER_MUTATION_RATE,
+    CONNECTION_CREATION_RATE,
+)
+
+
+class Quota:
+    """One kind of quota, such as `producer_byte_rate`. `new_bucket` makes a bucket for a limit."""
+
+    def __init__(self, key: str, new_bucket: Callable[[float], TokenBucket]) -> None:
+        self.key: Final = key
+        self._new_bucket: Final = new_bucket
+        self._limits: dict[Entity, float] = {}
+        self._buckets: dict[Entity, TokenBucket] = {}
+        self._forget_above = _FORGET_ABOVE
+
+    def configure(self, quotas: QuotasImage) -> None:
+        """Set the limits. Earlier usage still counts."""
+        self._limits = {entity: limits[self.key] for entity, limits in quotas.limits.items() if self.key in limits}
+
+    def of(self, user: str, client_id: str, now: float) -> TokenBucket | None:
+        """The bucket of this client. None if it has no limit."""
+        if not self._limits:
+            return None
+        for entity in (
+            ((CLIENT_ID, client_id), (USER, user)),
+            ((CLIENT_ID, None), (USER, user)),
+            ((USER, user),),
+            ((CLIENT_ID, client_id), (USER, None)),
+            ((CLIENT_ID, None), (USER, None)),
+            ((USER, None),),
+            ((CLIENT_ID, client_id),),
+            ((CLIENT_ID, None),),
+        ):
+            limit = self._limits.get(entity)
+            if limit is not None:
+                names = {USER: user, CLIENT_ID: client_id}
+                return self.bucket(tuple((kind, names[kind]) for kind, _ in entity), limit, now)
+        return None
+
+    def of_address(self, host: str, now: float) -> TokenBucket | None:
+        """The bucket of a client's address. None if it has no limit."""
+        limit = self._limits.get(((IP, host),), self._limits.get(((IP, None),)))
+        return None if limit is None else self.bucket(((IP, host),), limit, now)
+
+    def bucket(self, entity: Entity, limit: float, now: float) -> TokenBucket:
+        """The bucket of these clients, who share this limit."""
+        bucket = self._buckets.get(entity)
+        if bucket is None:
+            if len(self._buckets) >= self._forget_above:
+                self._buckets = {key: each for key, each in self._buckets.items() if not each.is_full(now)}
+                self._forget_above = max(2 * len(self._buckets), _FORGET_ABOVE)
+            bucket = self._buckets[entity] = self._new_bucket(limit)
+        bucket.limit = limit
+        return bucket
+
+
+class ClientQuotas:
+    """The quotas that a broker applies to the data that clients send and receive, and to the work that they cause."""
+
+    def __init__(self, window_count: int, window_seconds: float) -> None:
+        """`quota.window.num` and `quota.window.size.seconds`."""
+        self._burst: Final = (window_count - 1) * window_seconds
+        strict = partial(TokenBucket, burst=self._burst)
+        forgetful = partial(ForgetfulBucket, count=window_count, window=window_seconds)
+        self.throttled: Final[dict[str, int]] = dict.fromkeys(_KEYS, 0)
+        """Requests after which a client had to pause, by the quota with the longest pause."""
+        self.pauses: Final[dict[str, float]] = dict.fromkeys(_KEYS, 0.0)
+        """The seconds of these pauses."""
+        self._produced: Final = Quota(PRODUCER_BYTE_RATE, forgetful)
+        self._consumed: Final = Quota(CONSUMER_BYTE_RATE, strict)
+        self._worked: Final = Quota(REQUEST_PERCENTAGE, forgetful)
+        self._connections: Final = Quota(CONNECTION_CREATION_RATE, strict)
+        self._window: Final = window_seconds
+        self.is_on = False
+        """Whether any limit is set."""
+        self._configured = QuotasImage()
+
+    def configure(self, quotas: QuotasImage) -> None:
+        """Set the limits."""
+        if quotas is not self._configured:
+            self._configured = quotas
+            self.is_on = bool(quotas.limits)
+            for quota in (self._produced, self._consumed, self._worked, self._connections):
+                quota.configure(quotas)
+
+    def worked(self, user: str, client_id: str, seconds: float, now: float) -> None:
+        """Record that the node spent this many seconds on a client's request."""
+        if (bucket := self._worked.of(user, client_id, now)) is not None:
+            bucket.take(100 * seconds, now)
+
+    def produced(self, user: str, client_id: str, size: int, now: float) -> float:
+        """Record that a Produce request of this many bytes has arrived. Returns the seconds until the next one may."""
+        bucket = self._produced.of(user, client_id, now)
+        if bucket is None:
+            return 0.0
+        bucket.take(size, now)
+        return bucket.pause(now)
+
+    def may_consume(self, user: str, client_id: str, now: float, *, has_paused: bool) -> int | None:
+        """The most bytes of records for a consumer's next answer. 0: none, not even one batch. None: it has no quota.
+
+        A consumer that has used up its quota gets nothing on a new connection. A connection that `has_paused` gets its
+        turn even if another one was quicker, so that consumers who share a quota do not starve each other.
+        """
+        bucket = self._consumed.of(user, client_id, now)
+        if bucket is None:
+            return None
+        if bucket.pause(now) >= _SHORTEST_PAUSE + (self._burst if has_paused else 0.0):
+            return 0
+        return max(int(bucket.left(now)), int(bucket.limit * self._window), 1)
+
+    def pause_after(
+        self,
+        user: str,
+        client_id: str,
+        now: float,
+        *,
+        has_produced: bool = False,
+        consumed: int | None = None,
+        asked: float = 0.0,
+    ) -> float:
+        """The seconds for which a client must pause after an answer. `consumed` is the size of an answer to Fetch. The
+        controller may have `asked` for a pause.
+        """
+        pauses = {CONTROLLER_MUTATION_RATE: asked}
+        if has_produced and (bucket := self._produced.of(user, client_id, now)) is not None:
+            pauses[PRODUCER_BYTE_RATE] = bucket.pause(now)
+        if consumed is not None and (bucket := self._consumed.of(user, client_id, now)) is not None:
+            bucket.take(consumed, now)
+            pauses[CONSUMER_BYTE_RATE] = min(bucket.pause(now), self._burst + self._window)
+        if (bucket := self._worked.of(user, client_id, now)) is not None:
+            pauses[REQUEST_PERCENTAGE] = min(bucket.pause(now), self._window)
+        key = max(pauses, key=pauses.__getitem__)
+        return self._counted(key, pauses[key])
+
+    def pause_after_connecting(self, host: str, now: float) -> float:
+        """The seconds to wait before refusing a new connection if this host has opened too many. Otherwise 0."""
+        bucket = self._connections.of_address(host, now)
+        if bucket is None:
+            return 0.0
+        pause = min(bucket.pause(now), self._window)
+        if not pause:
+            bucket.take(1, now)
+        return self._counted(CONNECTION_CREATION_RATE, pause)
+
+    def _counted(self, key: str, pause: float) -> float:
+        if pause > 0:
+            self.throttled[key] += 1
+            self.pauses[key] += pause
+        return pause

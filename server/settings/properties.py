@@ -1,0 +1,119 @@
+"""Reads Java's properties format: `name=value`, `name: value` or `name value`, comments, continued lines, escapes.
+
+Follows java.util.Properties: a line that starts with # or ! is a comment, an odd number of backslashes at a line's
+end continues it, white space before a name, around the separator and at the start of a continued line is dropped,
+`\\uXXXX`, `\\t`, `\\n`, `\\r` and `\\f` are escapes, and any other escaped character stands for itself.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from barnabas.client.text_files import UnreadableText, read_text
+
+_SPACE: Final = " \t\f"
+_ESCAPES: Final = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
+_ESCAPE: Final = re.compile(r"\\(u[0-9a-fA-F]{4}|.|$)", re.DOTALL)
+_NAME: Final = re.compile(r"(?:[^\\=: \t\f]|\\.)*", re.DOTALL)
+_SEPARATOR: Final = re.compile(r"[ \t\f]*[=:]?[ \t\f]*")
+_PLAIN_WORDS: Final = re.compile(r"[a-z-]*")
+BACKSLASH_HINT: Final = "in a value of several lines, each but the last ends with a backslash"
+
+
+@dataclass(slots=True, frozen=True)
+class Property:
+    """One entry of a file; `line` is the number of its first line, from 1."""
+
+    name: str
+    value: str
+    line: int
+
+
+@dataclass(slots=True, frozen=True)
+class Malformed:
+    """A line that cannot be read, and the reason. `column` counts from 1, if it is known."""
+
+    line: int
+    reason: str
+    column: int | None = None
+
+    @property
+    def place(self) -> str:
+        """`line` or `line:column`, which editors accept after a file's name."""
+        return str(self.line) if self.column is None else f"{self.line}:{self.column}"
+
+
+def read_properties(path: Path | str) -> tuple[list[Property], list[Malformed]]:
+    """Like `parse_properties`, for a file. OSError if it cannot be read.
+
+    Java reads every file as ISO-8859-1. Here that encoding is used only if the file is not UTF-8, and does not name
+    another encoding.
+    """
+    try:
+        return parse_properties(read_text(path, otherwise="latin-1"))
+    except UnreadableText as error:
+        return [], [Malformed(error.line, error.reason, error.column)]
+
+
+def parse_properties(text: str) -> tuple[list[Property], list[Malformed]]:
+    """The entries in order, and the malformed lines. If a name occurs more than once, the last entry counts."""
+    found: list[Property] = []
+    malformed: list[Malformed] = []
+    for number, line in _logical_lines(text):
+        match = _NAME.match(line)
+        assert match is not None
+        separator = _SEPARATOR.match(line, match.end())
+        assert separator is not None
+        try:
+            found.append(Property(_unescape(match.group()), _unescape(line[separator.end() :]), number))
+        except ValueError as error:
+            malformed.append(Malformed(number, str(error)))
+    return found, malformed
+
+
+def may_be_secret(name: str) -> bool:
+    """Whether an unknown name must not be quoted. If a backslash is missing, a line of a key or a password becomes a
+    name. Base64 has neither dots nor underscores.
+    """
+    return not ({".", "_"} & {*name} or _PLAIN_WORDS.fullmatch(name))
+
+
+def _logical_lines(text: str) -> Iterator[tuple[int, str]]:
+    """The lines with continuations joined, each with its first line number. Skips comments and empty lines."""
+    lines = re.split(r"\r\n|\n|\r", text)
+    index = 0
+    while index < len(lines):
+        number, line = index + 1, lines[index].lstrip(_SPACE)
+        index += 1
+        if not line or line[0] in "#!":
+            continue
+        while _continues(line):
+            line = line[:-1]
+            if index < len(lines):
+                line += lines[index].lstrip(_SPACE)
+                index += 1
+        if line:
+            yield number, line
+
+
+def _continues(line: str) -> bool:
+    return (len(line) - len(line.rstrip("\\"))) % 2 == 1
+
+
+def _unescape(text: str) -> str:
+    if "\\" not in text:
+        return text
+    return _ESCAPE.sub(_unescape_one, text)
+
+
+def _unescape_one(match: re.Match[str]) -> str:
+    code = match.group(1)
+    if len(code) == 5:
+        return chr(int(code[1:], 16))
+    if code == "u":
+        raise ValueError(r"\u must be followed by four hexadecimal digits")
+    return _ESCAPES.get(code, code)

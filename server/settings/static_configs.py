@@ -1,0 +1,24 @@
+"""A node's own properties, which apply to every setting that no request has changed."""
+
+from __future__ import annotations
+
+from dataclasses import fields
+from typing import Final
+
+from barnabas.metadata.topic_configs import UNCLEAN_LEADER_ELECTION_ENABLE, topic_configs
+from barnabas.server.settings.settings import Settings
+from barnabas.storage.config import LogConfig
+
+_HEEDED: Final = {UNCLEAN_LEADER_ELECTION_ENABLE, *(field.name.replace("_", ".") for field in fields(LogConfig))}
+"""The topic settings that have an effect."""
+
+
+def static_configs(settings: Settings) -> dict[str, str]:
+    """The settings in the node's properties file, as text.
+
+    Those that serve as defaults for topics, and have an effect there, count as read.
+    """
+    for name in _HEEDED:
+        for synonym, _ in topic_configs()[name].synonyms:
+            settings.value(synonym)
+    return {name: given.text for name, given in settings.given.items()}

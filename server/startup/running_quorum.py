@@ -1,0 +1,186 @@
+"""Looks for a running quorum before a controller's directory is formatted or restored.
+
+Suppose that controller 2 of three has lost its disk. If it came back with a vote and an empty log, it could elect
+controller 3, which may lack records that 1 and 2 have committed (KAFKA-14077). So the leader is asked whether it relies
+on this node. While no leader is known, the running controllers are asked whether they would vote for a log like the new
+one. In a new cluster they would, because their own logs are empty too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from enum import Enum, auto
+from typing import Final, NamedTuple
+
+import trio
+
+from barnabas.client.errors import AuthenticationFailed
+from barnabas.client.network.connection import CannotConnect, ClientConnection, ConnectionLost, connect
+from barnabas.net.transport import Network
+from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
+from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
+from barnabas.protocol.messages.describe_quorum import DescribeQuorumRequest, DescribeQuorumResponse
+from barnabas.protocol.types import ZERO_UUID, uuid_text
+from barnabas.raft.checkpoint import FIRST
+from barnabas.raft.log_view import EpochOffset
+from barnabas.raft.messages import VoteRequest, VoteResponse
+from barnabas.raft.voters import ReplicaKey, VoterEndpoint
+from barnabas.server.failure import NodeFailure
+from barnabas.server.listeners.node_connections import network_to
+from barnabas.server.logging import get_logger
+from barnabas.server.quorum.config import bootstrap_servers
+from barnabas.server.quorum.metadata_log import METADATA_TOPIC
+from barnabas.server.quorum.wire import request_to_wire, response_from_wire
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.format import controller_listener
+
+log = get_logger("barnabas.server.running_quorum")
+
+_PROBE_SECONDS: Final = 2.0
+_ANSWER_SECONDS: Final = 30.0
+_PAUSE_SECONDS: Final = 0.2
+_CONTROLLERS: Final = 2
+"""The endpoint type for controllers in DescribeCluster."""
+_NOBODY: Final = ReplicaKey((1 << 31) - 1)
+"""A candidate that no voter set has. The others may know this node with another directory, and refuse it for that."""
+
+
+class _Verdict(Enum):
+    """A server's verdict on whether this node may become a voter."""
+
+    NO_QUORUM = auto()
+    YES = auto()
+    NO_VOTER = auto()
+    """Yes, but the quorum must add it first."""
+    NO = auto()
+    UNKNOWN = auto()
+    """There is a quorum, but no leader that has committed anything yet."""
+
+
+class _Answer(NamedTuple):
+    verdict: _Verdict
+    reason: str = ""
+    leader: VoterEndpoint | None = None
+    """The leader to ask instead."""
+
+
+async def refuse_to_revive_a_voter(
+    network: Network, settings: Settings, log_end: EpochOffset = FIRST, on_wait: Callable[[str], object] = log.info
+) -> bool:
+    """Raise NodeFailure if this node would become a first voter of a cluster whose quorum is already running, unless
+    that quorum has never relied on it. `log_end` is the end of the node's new log. Returns whether a quorum runs
+    that does not have this node among its voters.
+
+    Asks the quorum's bootstrap servers. If a server accepts no connection within two seconds, it counts as not running,
+    as in a new cluster. If it accepts one, it gets time to answer, and the quorum gets time to elect a leader.
+    `on_wait` is called with the reason if that takes more than a few seconds.
+    """
+    servers, node_id = {*bootstrap_servers(settings, listener="")}, settings.int("node.id")
+    network = network_to(controller_listener(settings), settings, network)
+    patience_ends = trio.current_time() + _PROBE_SECONDS
+    deadline = patience_ends + _ANSWER_SECONDS
+    while True:
+        answers: list[_Answer] = []
+        async with trio.open_nursery() as nursery:
+            for server in servers:
+                nursery.start_soon(_ask, network, server, node_id, log_end, answers)
+        reasons = {answer.verdict: answer.reason for answer in answers}
+        if _Verdict.NO in reasons:
+            raise NodeFailure(reasons[_Verdict.NO])
+        if _Verdict.YES in reasons or _Verdict.NO_VOTER in reasons or _Verdict.UNKNOWN not in reasons:
+            return _Verdict.NO_VOTER in reasons
+        if trio.current_time() >= deadline:
+            raise NodeFailure(_cannot_find_out(node_id, reasons[_Verdict.UNKNOWN]))
+        if trio.current_time() >= patience_ends:
+            on_wait(f"waiting to find out whether node {node_id} is a voter already: {reasons[_Verdict.UNKNOWN]}")
+            patience_ends = deadline
+        servers.update(answer.leader for answer in answers if answer.leader is not None)
+        await trio.sleep(_PAUSE_SECONDS)
+
+
+def _cannot_find_out(node_id: int, reason: object) -> str:
+    return f"cannot find out whether node {node_id} is a voter of a quorum already: {reason}"
+
+
+async def _ask(
+    network: Network, server: VoterEndpoint, node_id: int, log_end: EpochOffset, answers: list[_Answer]
+) -> None:
+    async with trio.open_nursery() as nursery:
+        try:
+            connection = await connect(
+                network,
+                server.host,
+                server.port,
+                "format",
+                nursery=nursery,
+                connect_timeout=_PROBE_SECONDS,
+                request_timeout=_ANSWER_SECONDS,
+            )
+            answer = await _ask_leader(connection, node_id) or await _ask_voter(connection, log_end)
+        except CannotConnect:
+            answer = _Answer(_Verdict.NO_QUORUM)
+        except AuthenticationFailed as error:
+            answer = _Answer(_Verdict.NO, _cannot_find_out(node_id, error))
+        except (ConnectionLost, WireError, RemoteProtocolError) as error:
+            answer = _Answer(_Verdict.UNKNOWN, f"{server}: {error}")
+        answers.append(answer)
+        nursery.cancel_scope.cancel()
+
+
+async def _ask_leader(connection: ClientConnection, node_id: int) -> _Answer | None:
+    """Returns None if the server is not the leader."""
+    topic = DescribeQuorumRequest.TopicData(
+        topic_name=METADATA_TOPIC, partitions=[DescribeQuorumRequest.PartitionData(partition_index=0)]
+    )
+    response = await connection.request(DescribeQuorumRequest(topics=[topic]))
+    assert isinstance(response, DescribeQuorumResponse)
+    partition = next((partition for topic in response.topics for partition in topic.partitions), None)
+    if partition is None or partition.error_code or partition.leader_id < 0:
+        return None
+    own = next((voter for voter in partition.current_voters if voter.replica_id == node_id), None)
+    if own is None:
+        return _Answer(_Verdict.NO_VOTER)
+    if own.log_end_offset < 0 and node_id not in await _registered_controllers(connection):
+        if partition.high_watermark < 0:
+            return _Answer(_Verdict.UNKNOWN, f"leader {partition.leader_id} has not committed anything yet")
+        # A majority of the other voters has every committed record.
+        return _Answer(_Verdict.YES)
+    directory = own.replica_directory_id
+    return _Answer(
+        _Verdict.NO,
+        f"node {node_id} is a voter of the quorum that runs at {connection.address} (leader {partition.leader_id}, "
+        f"committed up to offset {partition.high_watermark}"
+        + ("" if directory == ZERO_UUID else f", directory id {uuid_text(directory)}")
+        + "); if it is formatted again, it forgets its votes and records, and committed metadata may be lost. "
+        f"If its disk is lost, format it with --no-initial-controllers, start it, and then give it its vote back: "
+        f"barnabas quorum add {node_id}@HOST:PORT",
+    )
+
+
+async def _registered_controllers(connection: ClientConnection) -> set[int]:
+    """The controllers that have ever joined the quorum."""
+    response = await connection.request(DescribeClusterRequest(endpoint_type=_CONTROLLERS))
+    assert isinstance(response, DescribeClusterResponse)
+    if response.error_code:
+        raise WireError(ErrorCode.of(response.error_code))
+    return {controller.broker_id for controller in response.brokers}
+
+
+async def _ask_voter(connection: ClientConnection, log_end: EpochOffset) -> _Answer:
+    """Whether the server would vote for a log with this end. It would not if it is in contact with a leader."""
+    epoch, end = 0, FIRST
+    while True:
+        question = VoteRequest(cluster_id=None, epoch=epoch, candidate=_NOBODY, voter=None, log_end=end, pre_vote=True)
+        response = response_from_wire(await connection.request(request_to_wire(question, max_bytes=0)), listener="")
+        assert isinstance(response, VoteResponse)
+        if response.granted:
+            return _Answer(_Verdict.NO_QUORUM)
+        if response.error is not ErrorCode.FENCED_LEADER_EPOCH or response.epoch <= epoch:
+            return _Answer(
+                _Verdict.UNKNOWN,
+                f"the controller at {connection.address} has metadata already, and its quorum has no leader now",
+                response.endpoint,
+            )
+        epoch, end = response.epoch, log_end  # asking in a later epoch would disturb the server
+        if end.epoch > epoch:
+            return _Answer(_Verdict.NO_QUORUM)

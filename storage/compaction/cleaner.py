@@ -1,0 +1,301 @@
+"""One round of log compaction, which keeps only the last record of each key.
+
+1. Fill the map with the keys of the dirty part, and the offset of each key's last record. If the map is full, this
+   round ends there, and the next one continues.
+2. Rewrite all segments up to that point, group by group, each group into one segment. Leave out the records for which
+   the map has a later one (`record_filter.py`), and those of aborted transactions (`transactions.py`).
+3. Make each new segment durable, and let it replace its group (`storage/log/segment_swap.py`).
+
+These rules hold:
+
+- Offsets, their order, timestamps, leader epochs, codecs and producer ids never change. Gaps appear between offsets.
+- The last record of each key stays. A tombstone stays until `delete.retention.ms` after it was first cleaned.
+- For each producer that the log still knows, the header of its last batch stays, and so does its last sequence number.
+  The same is true for its last batch before the end of the round, because later ones may still be truncated. (Kafka
+  keeps only the last one.)
+- The header of each segment's last batch stays, so that segments join without a gap. Recovery can then tell that no
+  segment was lost. (Kafka keeps only the last one of a round.)
+- A record is removed only when its successor is durable (`plan.py`).
+
+Readers can go on with the old files while they have them open. Meanwhile the log may grow, and lose old segments that
+are not being cleaned. The round ends with `CleaningAborted` if the log loses a segment that is being cleaned, is
+truncated, deleted or abandoned, or is no longer compacted. New segments that are already in place stay.
+
+The caller runs the `steps` of a round. Each takes a millisecond or two in a thread. The code between two steps runs on
+the caller's event loop, which owns the log.
+"""
+
+from __future__ import annotations
+
+import errno
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from barnabas.protocol.record_batch import CorruptRecords, RecordBatch
+from barnabas.storage.compaction.offset_map import OffsetMap
+from barnabas.storage.compaction.plan import Dirt, group_segments
+from barnabas.storage.compaction.record_filter import BatchFilter
+from barnabas.storage.compaction.transactions import CleanedTransactions
+from barnabas.storage.disk.disk import File, StorageError
+from barnabas.storage.log.deferred import Removal
+from barnabas.storage.log.partition_log import PartitionLog
+from barnabas.storage.log.segment_swap import CleanedSegment
+from barnabas.storage.producers.state import ProducerStates
+from barnabas.storage.segments import scan
+from barnabas.storage.segments.segment import Segment
+from barnabas.storage.segments.transaction_index import AbortedTransaction
+
+Step = Callable[[], object]
+
+_STEP_BYTES: Final = 1 << 17
+"""The size of one step. If a thread worked for longer, the event loop would have to wait for Python's
+interpreter lock.
+"""
+
+
+class CleaningAborted(Exception):
+    """The log has changed, so the round cannot go on."""
+
+
+class CleaningStatistics:
+    """The work of one round. Sizes are in bytes."""
+
+    __slots__ = ("keyless", "map_bytes", "map_utilization", "read_bytes", "written_bytes")
+
+    def __init__(self) -> None:
+        self.map_bytes = 0
+        """Bytes that were read to fill the map."""
+        self.map_utilization = 0.0
+        """How full the map was, 0 to 1."""
+        self.read_bytes = 0
+        """Bytes of the old segments."""
+        self.written_bytes = 0
+        """Bytes of the new segments."""
+        self.keyless = 0
+        """Records without a key, which a compacted topic must not have. They were removed."""
+
+    @property
+    def io_bytes(self) -> int:
+        """All that was read and written."""
+        return self.map_bytes + self.read_bytes + self.written_bytes
+
+
+class _Batches:
+    """The batches of one segment from a position on, in portions. Raises CorruptRecords if one is damaged."""
+
+    __slots__ = ("_batches", "_next_offset", "path", "position", "size")
+
+    def __init__(self, segment: Segment, position: int) -> None:
+        self._batches = scan.batches(segment.file(), position, segment.size)
+        self._next_offset = segment.base_offset
+        self.path = segment.log_path
+        self.position = position
+        self.size = segment.size
+
+    @property
+    def at_end(self) -> bool:
+        return self.position == self.size
+
+    def some(self) -> Iterator[RecordBatch]:
+        """The next batches, as many as fit into one step."""
+        stop = self.position + _STEP_BYTES
+        while self.position < min(stop, self.size):
+            batch = next(self._batches, None)
+            if batch is None:
+                raise CorruptRecords(f"{self.path}: no whole batch at position {self.position}")
+            if batch.base_offset < self._next_offset or batch.last_offset_delta < 0 or not batch.verify_crc():
+                raise CorruptRecords(f"{self.path}: the batch at position {self.position} is damaged")
+            self._next_offset = batch.next_offset
+            self.position += batch.size
+            yield batch
+
+
+class Cleaning:
+    """One round of cleaning on one log (see the module docstring). A log has at most one round at a time."""
+
+    def __init__(self, log: PartitionLog, dirt: Dirt, *, map_bytes: int, now_ms: int) -> None:
+        """`dirt` is the result of a new `survey`. The map may take `map_bytes` of memory."""
+        self.statistics: Final = CleaningStatistics()
+        self.end_offset = dirt.first_offset
+        """The log is clean up to here once all steps are done."""
+        self._log = log
+        self._dirt = dirt
+        self._map = OffsetMap(map_bytes)
+        self._now_ms = now_ms
+        self._generation = log.generation
+        self._segments = [segment for segment in log.segments if segment.base_offset < dirt.end_offset]
+        self._aborted: list[AbortedTransaction] = []
+
+    def steps(self) -> Generator[Step, None, None]:
+        """See the module's text. Raises CorruptRecords, CorruptIndex, SegmentTooLarge, StorageError, CleaningAborted,
+        and so do the steps. May be closed at any time.
+        """
+        if not self._dirt.dirty_bytes:
+            return
+        for segment in self._log.segments:
+            # The transactions may end after the part that is cleaned.
+            self._aborted += segment.transaction_index.after(0)
+        yield from self._fill_map()
+        self.statistics.map_utilization = self._map.utilization
+        end_offset = self._map.latest_offset + 1
+        segments = [segment for segment in self._segments if segment.base_offset < end_offset]
+        transactions = CleanedTransactions(self._aborted)
+        kept = BatchFilter(self._map, self._now_ms, self._log.config.delete_retention_ms)
+        for group in group_segments(segments, self._log.config, self._dirt.end_offset):
+            yield from self._clean(group, transactions, kept)
+        self.statistics.keyless = kept.keyless
+        self.end_offset = end_offset
+
+    @property
+    def is_stale(self) -> bool:
+        """Whether the log was truncated or abandoned since. Then the result of a step means nothing."""
+        return self._log.generation != self._generation or not self._log.segments
+
+    def _go_on(self, group: Sequence[Segment] = ()) -> None:
+        if self.is_stale:
+            raise CleaningAborted(f"{self._log.directory} was truncated or given up while it was cleaned")
+        if not self._log.config.compact:
+            raise CleaningAborted(f"{self._log.directory} should no longer be compacted")
+        if len(self._still_there(group)) < len(group):
+            raise CleaningAborted(f"{self._log.directory} lost a segment that was being cleaned")
+
+    def _still_there(self, segments: Sequence[Segment]) -> list[Segment]:
+        """The segments that are still in the log, because retention may have removed some."""
+        there = set(self._log.segments)
+        return [segment for segment in segments if segment in there]
+
+    # The map
+
+    def _fill_map(self) -> Iterator[Step]:
+        keys, start = self._map, self._dirt.first_offset
+        transactions = CleanedTransactions(aborted for aborted in self._aborted if aborted.last_offset >= start)
+        ends = [*(segment.base_offset for segment in self._segments[1:]), self._dirt.end_offset]
+        keys.latest_offset = start - 1
+        for segment, end_offset in zip(self._segments, ends, strict=True):
+            if end_offset <= start or not self._still_there([segment]):
+                continue
+            batches = _Batches(segment, segment.position_before(start) if segment.base_offset < start else 0)
+            full: list[bool] = []
+            while not batches.at_end:
+                yield partial(self._map_some, batches, transactions, full)
+                self._go_on()
+                if full:
+                    return
+            keys.latest_offset = end_offset - 1
+
+    def _map_some(self, batches: _Batches, transactions: CleanedTransactions, full: list[bool]) -> None:
+        for batch in batches.some():
+            self.statistics.map_bytes += batch.size
+            if batch.is_control:
+                transactions.is_needless(batch)
+            elif not transactions.is_aborted(batch) and not self._map.add(batch, self._dirt.first_offset):
+                full.append(True)
+                return
+            self._map.latest_offset = max(self._map.latest_offset, batch.last_offset)
+
+    # The segments
+
+    def _clean(self, group: list[Segment], transactions: CleanedTransactions, kept: BatchFilter) -> Iterator[Step]:
+        log = self._log
+        group = self._still_there(group)
+        if not any(segment.size for segment in group):
+            return
+        made = CleanedSegment(log.disk, log.directory, group[0].base_offset, log.config, group[-1].created_ms)
+        copying = _Copying(
+            made, transactions, kept, _last_batches(log.producers, self._map.latest_offset), self.statistics
+        )
+        durable = False
+        made.open()
+        try:
+            for segment in group:
+                batches = _Batches(segment, 0)
+                while not batches.at_end:
+                    yield partial(copying.some, batches, segment is group[-1])
+                    self._go_on(group)
+            yield partial(_sync, made.finish(transactions.take_kept()))
+            self._go_on(group)
+            durable = True
+        finally:
+            if not durable and log.segments:
+                with suppress(StorageError):  # the next start removes the files, if the disk still works
+                    made.discard()
+        removal = Removal(log.disk, files=made.replace(group))
+        log.replace_segments(group, made.segment)
+        yield partial(_settle, log, removal)
+        self._go_on()
+
+
+class _Copying:
+    """Writes the remaining records of one group into one segment. Runs in a thread."""
+
+    __slots__ = ("_filter", "_last_batches", "_made", "_statistics", "_transactions")
+
+    def __init__(
+        self,
+        made: CleanedSegment,
+        transactions: CleanedTransactions,
+        kept: BatchFilter,
+        last_batches: _LastBatches,
+        statistics: CleaningStatistics,
+    ) -> None:
+        self._made = made
+        self._transactions = transactions
+        self._filter = kept
+        self._last_batches = last_batches
+        self._statistics = statistics
+
+    def some(self, batches: _Batches, is_last: bool) -> None:
+        """Copy the next batches of a segment. `is_last`: it is the last segment of the group."""
+        statistics, before = self._statistics, self._made.segment.size
+        for batch in batches.some():
+            statistics.read_bytes += batch.size
+            discard = (
+                self._transactions.is_needless(batch) if batch.is_control else self._transactions.is_aborted(batch)
+            )
+            keep_empty = (is_last and batches.at_end) or self._is_last_of_producer(batch)
+            left = self._filter.clean(batch, discard=discard, keep_empty=keep_empty)
+            if left is not None:
+                self._made.append(left)
+        self._made.write()
+        statistics.written_bytes += self._made.segment.size - before
+
+    def _is_last_of_producer(self, batch: RecordBatch) -> bool:
+        """Whether the batch holds a producer's last known sequence number or, if the producer has none, its epoch."""
+        last = self._last_batches.get(batch.producer_id)
+        if last is None or not batch.has_producer_id:
+            return False
+        last_offsets, epoch = last
+        if last_offsets:
+            return batch.last_offset in last_offsets
+        return batch.is_control and batch.producer_epoch == epoch
+
+
+_LastBatches = Mapping[int, tuple[Sequence[int], int]]
+"""For each producer, the last offsets of the batches that must stay, and its epoch."""
+
+
+def _last_batches(producers: ProducerStates, latest_offset: int) -> _LastBatches:
+    """`latest_offset` is the last offset that is cleaned."""
+    found: dict[int, tuple[Sequence[int], int]] = {}
+    for state in producers:
+        offsets = [batch.last_offset for batch in state.batches]
+        cleaned = [offset for offset in offsets if offset <= latest_offset]
+        found[state.producer_id] = ([*cleaned[-1:], *offsets[-1:]], state.epoch)
+    return found
+
+
+def _sync(files: Sequence[File]) -> None:
+    for file in files:
+        file.fdatasync()
+
+
+def _settle(log: PartitionLog, removal: Removal) -> None:
+    """Make the new names durable, and then remove the old segments. The log may have been deleted meanwhile."""
+    try:
+        log.disk.fsync_directory(log.directory)
+    except StorageError as error:
+        if error.errno != errno.ENOENT:
+            raise
+    removal.run()

@@ -1,0 +1,247 @@
+"""One log directory: its owner, its clean shutdown marker, its checkpoints, and whether it still works.
+
+    meta.properties      cluster, node and directory id; written by `barnabas format` only
+    .lock                held while a process uses the directory
+    .kafka_cleanshutdown exists only after a clean shutdown, until the directory is used again
+    *-offset-checkpoint  one offset for each partition
+
+The clean shutdown marker becomes durable only after everything else is. It is durably removed before anything is
+written again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from threading import Lock as ThreadLock
+
+from barnabas.protocol.types import ZERO_UUID
+from barnabas.storage.disk.checkpoint import (
+    CLEAN_SHUTDOWN,
+    CLEANER_OFFSETS,
+    HIGH_WATERMARKS,
+    LOG_START_OFFSETS,
+    META_PROPERTIES,
+    RECOVERY_POINTS,
+    CorruptCheckpoint,
+    MetaProperties,
+    TopicPartition,
+    format_clean_shutdown,
+    format_offsets,
+    parse_clean_shutdown,
+    parse_offsets,
+)
+from barnabas.storage.disk.disk import Disk, Lock, StorageError
+from barnabas.storage.disk.folder_names import DELETED, mark_of, marked, partition_of
+
+LOCK_FILE = ".lock"
+METADATA_TOPIC = "__cluster_metadata"
+
+
+class WrongDirectory(Exception):
+    """The directory is not formatted, or belongs to another cluster or node. The message says what to do."""
+
+
+class LogDirectory:
+    """One log directory of a node. After a StorageError it stays offline for good, and keeps the reason.
+
+    If the disk works again, a new object takes its place (`storage/log_dirs/recovered_directory.py`).
+    """
+
+    def __init__(self, disk: Disk) -> None:
+        self.disk = disk
+        self.path = disk.directory
+        """Absolute."""
+        self.directory_id = ZERO_UUID
+        """16 bytes, from `meta.properties`."""
+        self.offline: str | None = None
+        """Why the directory is not used any more."""
+        self.cordoned = False
+        """Whether new replicas must go elsewhere (`cordoned.log.dirs`)."""
+        self.clean = False
+        """Whether the last process that used it shut down cleanly."""
+        self.previous_broker_epoch = -1
+        """The broker epoch of the process that closed it cleanly."""
+        self.logs = 0
+        """How many logs it holds."""
+        self.notes: list[str] = []
+        """Descriptions of the damage that was found."""
+        self.recovery_points: dict[TopicPartition, int] = {}
+        self.log_start_offsets: dict[TopicPartition, int] = {}
+        self.high_watermarks: dict[TopicPartition, int] = {}
+        self.cleaner_offsets: dict[TopicPartition, int] = {}
+        """The offsets of the checkpoints when the directory was opened."""
+        self._lock: Lock | None = None
+        self.rewinds = 0
+        """How often a log was rewound or removed. Checkpoint offsets collected before that are stale."""
+        self._writing = ThreadLock()
+        self._written: dict[str, Mapping[TopicPartition, int]] = {}
+
+    def __repr__(self) -> str:
+        return f"LogDirectory({self.path}, {self.offline or 'online'})"
+
+    def open(self, cluster_id: str | None, node_id: int, *, directory_id: bytes = ZERO_UUID) -> None:
+        """Lock the directory for this process, and read its identity and state.
+
+        A `cluster_id` of None matches any cluster, and a `directory_id` of ZERO_UUID matches any directory.
+
+        Raises DirectoryLocked and WrongDirectory. A failing disk only takes the directory offline.
+        """
+        try:
+            self._check_owner(cluster_id, node_id)
+            if directory_id not in (ZERO_UUID, self.directory_id):
+                raise WrongDirectory(f"{self.path} has a new directory id, so it is on a different disk")
+            self._lock = self.disk.lock(LOCK_FILE)
+            self._read_checkpoints()
+            self._take_clean_mark()
+        except StorageError as error:
+            self.fail(error)
+
+    def _check_owner(self, cluster_id: str | None, node_id: int) -> None:
+        data = self.disk.read_file(META_PROPERTIES)
+        if data is None:
+            raise WrongDirectory(f"{self.path} has no {META_PROPERTIES}: format it first (barnabas format)")
+        try:
+            found = MetaProperties.from_file(data)
+        except CorruptCheckpoint as error:
+            raise WrongDirectory(f"{self.path}/{META_PROPERTIES} is damaged: {error}") from None
+        if cluster_id is not None and found.cluster_id != cluster_id:
+            raise WrongDirectory(f"{self.path} belongs to cluster {found.cluster_id}, not to {cluster_id}")
+        if found.node_id != node_id:
+            raise WrongDirectory(f"{self.path} belongs to node {found.node_id}, not to node {node_id}")
+        self.directory_id = found.directory_id
+
+    def _read_checkpoints(self) -> None:
+        self.recovery_points = self._read_offsets(RECOVERY_POINTS)
+        self.log_start_offsets = self._read_offsets(LOG_START_OFFSETS)
+        self.high_watermarks = self._read_offsets(HIGH_WATERMARKS)
+        self.cleaner_offsets = self._read_offsets(CLEANER_OFFSETS)
+
+    def _read_offsets(self, name: str) -> dict[TopicPartition, int]:
+        """A damaged file counts as empty. Recovery then reads more than necessary, but nothing is lost."""
+        data = self.disk.read_file(name)
+        if data is None:
+            return {}
+        try:
+            offsets = parse_offsets(data)
+        except CorruptCheckpoint as error:
+            self.notes.append(f"{self.path}/{name} is not used: {error}")
+            return {}
+        self._written[name] = offsets
+        return offsets
+
+    def _take_clean_mark(self) -> None:
+        data = self.disk.read_file(CLEAN_SHUTDOWN)
+        if data is not None:
+            self.clean = True
+            self.previous_broker_epoch = parse_clean_shutdown(data)
+            self.disk.remove(CLEAN_SHUTDOWN)
+            self.disk.fsync_directory()
+
+    def fail(self, reason: Exception | str) -> None:
+        """Take the directory offline; the first reason counts."""
+        if self.offline is None:
+            self.offline = str(reason)
+
+    def partition_folders(self) -> list[tuple[str, str, int]]:
+        """(folder, topic, partition) of each log in the directory, except the metadata log.
+
+        Folders that cannot be examined are included, because they may be logs.
+        """
+        found = []
+        for entry in self.disk.scan():
+            partition = partition_of(entry.name)
+            if partition is not None and (entry.is_directory or entry.problem) and partition[0] != METADATA_TOPIC:
+                found.append((entry.name, *partition))
+        return found
+
+    def deleted_folders(self) -> list[str]:
+        """Folders whose removal is not done yet."""
+        return self.marked_folders(DELETED)
+
+    def marked_folders(self, *marks: str) -> list[str]:
+        """The folders with one of these marks."""
+        found = [(entry.name, mark_of(entry.name)) for entry in self.disk.scan() if entry.is_directory]
+        return [name for name, mark in found if mark is not None and mark[1] in marks]
+
+    def mark(self, folder: str, topic_id: bytes, mark: str, *, sync: bool = True) -> str:
+        """Rename a partition's folder so that it no longer counts as a log, durably if `sync`. Returns the new name.
+
+        Raises StorageError.
+        """
+        number = int.from_bytes(topic_id, "big")
+        while self.disk.exists(name := marked(folder, number, mark)):
+            number = (number + 1) % (1 << 128)
+        if sync:
+            self.rename(folder, name)
+        else:
+            self.disk.rename(folder, name)
+        return name
+
+    def rename(self, folder: str, name: str) -> None:
+        """Rename a folder, durably. Raises StorageError."""
+        self.disk.rename(folder, name)
+        self.disk.fsync_directory()
+
+    def write_offsets(self, name: str, offsets: Mapping[TopicPartition, int], *, as_of: int | None = None) -> None:
+        """Replace a checkpoint, durably, unless it is unchanged. May be called from any thread.
+
+        `as_of` is the value of `rewinds` when the offsets were collected. Nothing is written if it has grown since.
+        """
+        with self._writing:
+            if self._written.get(name) != offsets and as_of in (None, self.rewinds):
+                self.disk.write_file(name, format_offsets(offsets))
+                self._written[name] = dict(offsets)
+
+    def expect(self, key: TopicPartition, recovery_point: int, log_start_offset: int) -> None:
+        """The next start may find a log here. Until the log is added, the checkpoints get these offsets for it."""
+        self.recovery_points[key], self.log_start_offsets[key] = recovery_point, log_start_offset
+        for offsets in (self.high_watermarks, self.cleaner_offsets):
+            offsets.pop(key, None)
+
+    def is_expected(self, key: TopicPartition) -> bool:
+        """Whether the checkpoints durably have these offsets for the log."""
+        return all(
+            self._written.get(name, {}).get(key) == offsets[key]
+            for name, offsets in ((RECOVERY_POINTS, self.recovery_points), (LOG_START_OFFSETS, self.log_start_offsets))
+        )
+
+    def is_written(self, name: str, key: TopicPartition, offset: int) -> bool:
+        """Whether a checkpoint durably has at least this offset for a log."""
+        return self._written.get(name, {}).get(key, 0) >= offset
+
+    def lower_high_watermark(self, key: TopicPartition, offset: int) -> None:
+        """A log was truncated at `offset`. The checkpoint must not mark new records from there on as committed."""
+        written = self._written.get(HIGH_WATERMARKS, {})
+        if written.get(key, 0) > offset:
+            self.write_offsets(HIGH_WATERMARKS, {**written, key: offset})
+
+    def forget(self, key: TopicPartition, is_here: Callable[[TopicPartition], bool]) -> None:
+        """A log is about to be created. No checkpoint may keep an entry for an earlier log of the same name.
+
+        A checkpoint with such an entry loses its entries for all logs that are no longer here.
+        """
+        for name in (RECOVERY_POINTS, LOG_START_OFFSETS, HIGH_WATERMARKS, CLEANER_OFFSETS):
+            written = self._written.get(name, {})
+            if key in written:
+                self.write_offsets(name, {other: offset for other, offset in written.items() if is_here(other)})
+
+    def close(self, broker_epoch: int | None) -> None:
+        """Unlock the directory. With a broker epoch, mark the shutdown as clean: everything else must be durable by
+        then.
+        """
+        try:
+            if broker_epoch is not None and self.offline is None:
+                self.disk.write_file(CLEAN_SHUTDOWN, format_clean_shutdown(broker_epoch))
+        except StorageError as error:
+            self.fail(error)
+        if self._lock is not None:
+            self._lock.close()
+            self._lock = None
+
+
+def format_directory(disk: Disk, cluster_id: str, node_id: int, directory_id: bytes) -> None:
+    """Format the directory for a node. Raises WrongDirectory if it is already formatted for any node."""
+    if disk.read_file(META_PROPERTIES) is not None:
+        raise WrongDirectory(f"{disk.directory} is formatted already: it has a {META_PROPERTIES}")
+    disk.make_directory("")
+    disk.write_file(META_PROPERTIES, MetaProperties(cluster_id, node_id, directory_id).to_file())

@@ -1,0 +1,147 @@
+"""Work of a log that may block on the disk. Each piece has a `run()`, which is called in a thread.
+
+    flush = log.prepare_flush()    on the loop: the files to sync, and up to which offset; or None
+    flush.run()                    in a thread, unless the loop may block
+    log.complete_flush(flush)      on the loop: the recovery point moves
+
+A log has one flush at a time. If `run` fails, the state of the files is unknown, and the directory must go offline. If
+a log is abandoned meanwhile, it may lose its folder, and another log may get the name. `abandon` keeps the flush away
+from that folder.
+"""
+
+from __future__ import annotations
+
+import errno
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from threading import Lock
+from typing import TYPE_CHECKING, TypeAlias
+
+from barnabas.storage.disk.disk import Disk, File, StorageError
+
+if TYPE_CHECKING:
+    from barnabas.storage.disk.checkpoint import TopicPartition
+    from barnabas.storage.disk.log_directory import LogDirectory
+
+
+class Flush:
+    """The files that one flush of a log has to sync."""
+
+    __slots__ = (
+        "_abandoned",
+        "_by_name",
+        "_directory",
+        "_disk",
+        "epochs",
+        "files",
+        "generation",
+        "new_files",
+        "new_folder",
+        "offset",
+        "paths",
+    )
+
+    def __init__(self, disk: Disk, directory: str, offset: int, generation: int) -> None:
+        self._disk = disk
+        self._directory = directory
+        self.offset = offset
+        """Once `run` has returned, the log is durable up to here, exclusive."""
+        self.generation = generation
+        """How often the log was truncated before. If it is truncated meanwhile, the flush does not count."""
+        self.files: list[File] = []
+        """Synced in this order."""
+        self.paths: list[str] = []
+        """Files that were written and closed, but are not durable yet. Some may be deleted already."""
+        self.epochs: tuple[str, bytes] | None = None
+        """Path and content of the epoch checkpoint, if it is out of date."""
+        self.new_files = False
+        """Whether files were created since the last flush, so that their names must be synced too."""
+        self.new_folder = False
+        """Whether the log itself is new, so that its folder's name is not durable."""
+        self._by_name = Lock()
+        """Held while the folder with that name is in use. The log must not be abandoned meanwhile."""
+        self._abandoned = False
+
+    def run(self) -> None:
+        """Sync. Raises StorageError."""
+        for path in self.paths:
+            self._sync(path)
+        for file in self.files:
+            file.fdatasync()
+        with self._by_name:
+            if not self._abandoned:
+                self._sync_folder()
+
+    def _sync(self, path: str) -> None:
+        try:
+            self._disk.open(path).fdatasync()
+        except StorageError as error:
+            if error.errno != errno.ENOENT:
+                raise
+
+    def _sync_folder(self) -> None:
+        if self.epochs is not None:
+            self._disk.write_file(*self.epochs)
+        if self.new_files:
+            self._disk.fsync_directory(self._directory)
+        if self.new_folder:
+            self._disk.fsync_directory()
+
+    def abandon(self) -> None:
+        """The log was abandoned: stop touching its folder. Waits for the current operation in that folder."""
+        with self._by_name:
+            self._abandoned = True
+
+    def write_only(self) -> None:
+        """Used instead of `run` if the caller then syncs the whole disk."""
+        if self.epochs is not None:
+            self._disk.write_file(*self.epochs, sync=False)
+
+
+class Removal:
+    """Files and folders whose names mark them for deletion. If they are not removed now, the next start does it."""
+
+    __slots__ = ("_is_durable", "disk", "files", "folders")
+
+    def __init__(
+        self, disk: Disk, *, files: Iterable[str] = (), folders: Iterable[str] = (), is_durable: bool = True
+    ) -> None:
+        """`is_durable`: whether the folders' new names would survive a crash. If not, `run` syncs the names first."""
+        self.disk = disk
+        self._is_durable = is_durable
+        self.files = list(files)
+        self.folders = list(folders)
+
+    def __bool__(self) -> bool:
+        return bool(self.files or self.folders)
+
+    def run(self) -> None:
+        """Remove them. Raises StorageError."""
+        if not self._is_durable:
+            self.disk.fsync_directory()
+        for path in self.files:
+            self.disk.remove(path)
+        for path in self.folders:
+            self.disk.remove_tree(path)
+
+
+Write: TypeAlias = "tuple[LogDirectory, str, Mapping[TopicPartition, int], int]"
+"""The directory, the file, the offsets, and the directory's `rewinds` when the offsets were collected."""
+
+
+@dataclass(slots=True)
+class Checkpoint:
+    """Offsets for a checkpoint. `run` may be called in any thread."""
+
+    writes: list[Write] = field(default_factory=list)
+
+    def run(self) -> list[StorageError]:
+        """Write the changes. Returns the errors of directories that must go offline."""
+        errors: list[StorageError] = []
+        for directory, name, offsets, rewinds in self.writes:
+            if directory.offline is None:
+                try:
+                    directory.write_offsets(name, offsets, as_of=rewinds)
+                except StorageError as error:
+                    errors.append(error)
+        return errors

@@ -1,0 +1,515 @@
+"""One partition's log: batches in segments, appended by a leader or a follower and read by fetches.
+
+Invariants:
+- Offsets grow from batch to batch, and `log_start_offset <= log_end_offset`.
+- A batch is in the file before the end offset, the indexes, the epochs and the producer state reflect it.
+- Everything up to `recovery_point` is durable. A crash may lose or tear later writes, so recovery (`recovery.py`)
+  starts reading there.
+- A reader's `LogSlice` holds the file itself, so it may outlive the segment.
+
+Everything except `LogSlice.read` and `Flush.run` is called on the event loop's thread. After a StorageError the log is
+as it was before the call, and the shell takes the log directory offline. The caller decides when to flush, how far each
+reader may read, and whether a client's records are valid.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.record_batch import RecordBatch, end_txn_marker
+from barnabas.storage.config import LogConfig
+from barnabas.storage.disk.disk import Buffer, Disk, LogSlice, StorageError
+from barnabas.storage.log import leader_epochs as epochs_file
+from barnabas.storage.log.append_result import AppendResult
+from barnabas.storage.log.deferred import Flush, Removal
+from barnabas.storage.log.follower_append import checked_batches, runs
+from barnabas.storage.log.leader_epochs import LeaderEpochs
+from barnabas.storage.log.producer_snapshots import ProducerSnapshots, load_producers
+from barnabas.storage.log.retention import expired_segments
+from barnabas.storage.producers.state import ProducerStates
+from barnabas.storage.segments.segment import MAX_RELATIVE_OFFSET, Segment, new_segment
+from barnabas.storage.segments.segment_list import SegmentList
+from barnabas.storage.segments.transaction_index import AbortedTransaction
+
+
+class PartitionLog:
+    """The log of one partition. Made by `recovery.open_log`, which fills it in."""
+
+    __slots__ = (
+        "_disk",
+        "_flush",
+        "_new_files",
+        "_new_folder",
+        "_segments",
+        "_unsynced",
+        "config",
+        "directory",
+        "epochs",
+        "generation",
+        "last_flush_ms",
+        "log_end_offset",
+        "log_start_offset",
+        "on_rewind",
+        "partition",
+        "producers",
+        "recovery_notes",
+        "recovery_point",
+        "snapshots",
+        "topic",
+        "topic_id",
+    )
+
+    def __init__(
+        self,
+        disk: Disk,
+        directory: str,
+        topic: str,
+        partition: int,
+        config: LogConfig,
+        *,
+        topic_id: bytes,
+        segments: SegmentList,
+        snapshots: ProducerSnapshots,
+        producers: ProducerStates,
+        epochs: LeaderEpochs,
+        log_start_offset: int,
+        log_end_offset: int,
+        recovery_point: int,
+        clean: bool,
+        now_ms: int,
+    ) -> None:
+        self._disk = disk
+        self._segments = segments
+        self._flush: Flush | None = None
+        self._new_files = self._new_folder = not clean
+        self._unsynced: list[str] = []
+        self.directory = directory
+        """The partition's folder, relative to the log directory."""
+        self.topic = topic
+        self.partition = partition
+        self.topic_id = topic_id
+        """16 bytes, or ZERO_UUID if the folder does not name it."""
+        self.config = config
+        """The configuration. It may be replaced at any time."""
+        self.epochs = epochs
+        self.producers = producers
+        self.snapshots = snapshots
+        self.log_start_offset = log_start_offset
+        """The first offset that readers can fetch."""
+        self.log_end_offset = log_end_offset
+        """The offset of the next record."""
+        self.recovery_point = recovery_point
+        """Everything before it is durable."""
+        self.last_flush_ms = now_ms
+        self.generation = 0
+        """The number of truncations."""
+        self.recovery_notes: list[str] = []
+        """Descriptions of the repairs that were made when the log was opened."""
+        self.on_rewind: Callable[[], None] | None = None
+        """Called when the recovery point or the log's start went back, because checkpoints may have higher values."""
+
+    def __repr__(self) -> str:
+        return f"PartitionLog({self.directory}, {self.log_start_offset}..{self.log_end_offset})"
+
+    @property
+    def latest_epoch(self) -> int:
+        """The leader epoch of the newest batch, or one assigned since; -1 if there is none."""
+        return self.epochs.latest
+
+    @property
+    def size(self) -> int:
+        """Bytes of all segments."""
+        return self._segments.bytes
+
+    @property
+    def disk(self) -> Disk:
+        return self._disk
+
+    @property
+    def segments(self) -> tuple[Segment, ...]:
+        """The segments, oldest first. The last one is being written to."""
+        return tuple(self._segments)
+
+    @property
+    def active(self) -> Segment:
+        """The segment that is being written to. Raises WireError(KAFKA_STORAGE_ERROR) after `abandon`."""
+        if not self._segments:
+            raise WireError(ErrorCode.KAFKA_STORAGE_ERROR, f"The log {self.directory} is not in use any more.")
+        return self._segments[-1]
+
+    # Appending
+
+    def append_as_leader(
+        self, batch: RecordBatch, leader_epoch: int, now_ms: int, *, sequenced: bool = True
+    ) -> AppendResult:
+        """Append one validated batch. The next offset and `leader_epoch` are written into its memory.
+
+        `sequenced` is False for a coordinator's own batches. Raises StorageError, and WireError for the producer's
+        mistakes (`storage/producers/state.py`) and RECORD_LIST_TOO_LARGE.
+        """
+        if batch.has_producer_id:
+            known = self.producers.check(batch, sequenced=sequenced)
+            if known is not None:
+                return AppendResult(known.first_offset, known.last_offset, True, known.timestamp, 0)
+        return self._append_checked(batch, leader_epoch, now_ms)
+
+    def append_marker(
+        self, batch: RecordBatch, leader_epoch: int, now_ms: int, *, transaction_version: int
+    ) -> AppendResult:
+        """Append the control batch that ends a transaction. For `transaction_version` see `check_marker`."""
+        marker = end_txn_marker(next(batch.records()))
+        if marker is not None:
+            self.producers.check_marker(batch, marker, transaction_version)
+        return self._append_checked(batch, leader_epoch, now_ms)
+
+    def _append_checked(self, batch: RecordBatch, leader_epoch: int, now_ms: int) -> AppendResult:
+        size = batch.size
+        if size > self.config.segment_bytes:
+            raise WireError(
+                ErrorCode.RECORD_LIST_TOO_LARGE,
+                f"Message batch size is {size} bytes in append to partition {self.topic}-{self.partition},"
+                f" which exceeds the maximum configured segment size of {self.config.segment_bytes}.",
+            )
+        base_offset = self.log_end_offset
+        last_offset = base_offset + batch.last_offset_delta
+        if self.active.must_roll(size, last_offset, batch.max_timestamp, now_ms, self.config):
+            self.roll(now_ms)
+        batch.assign(base_offset, leader_epoch)
+        self._write(batch.view)
+        self._count(batch)
+        timestamp = batch.max_timestamp if batch.log_append_time else -1
+        return AppendResult(base_offset, last_offset, False, timestamp, size)
+
+    def append_as_follower(
+        self, records: Buffer, now_ms: int, *, leader_epoch: int | None = None, verify: bool = True
+    ) -> AppendResult:
+        """Append batches from a leader, with their offsets and epochs. An incomplete last one is left out.
+
+        With `leader_epoch`, batches of later epochs are also left out, because that leader cannot have written them. If
+        any batch is bad, nothing is appended. Raises CorruptRecords (also for a wrong CRC, unless `verify` is off),
+        UnexpectedOffset and StorageError.
+        """
+        end_offset = self.log_end_offset
+        empty = end_offset == self.log_start_offset
+        good = checked_batches(records, end_offset, empty=empty, leader_epoch=leader_epoch, verify=verify)
+        if not good:
+            return AppendResult(end_offset, end_offset - 1, False, -1, 0)
+        first = good[0]
+        if first.base_offset < self.log_end_offset:
+            # The leader's first batch may begin before its log's start. Only an empty log can go back to there.
+            self.truncate_fully_and_start_at(first.base_offset, now_ms, log_start_offset=self.log_start_offset)
+        view, position = memoryview(records), 0
+        for run in runs(good, self.config.segment_bytes):
+            size = sum(batch.size for batch in run)
+            self._append_run(run, view[position : position + size], now_ms)
+            position += size
+        return AppendResult(first.base_offset, good[-1].last_offset, False, -1, position)
+
+    def _append_run(self, run: list[RecordBatch], data: memoryview, now_ms: int) -> None:
+        latest = max(batch.max_timestamp for batch in run)
+        if self.active.must_roll(len(data), run[-1].last_offset, latest, now_ms, self.config):
+            fits = run[-1].last_offset - self.log_end_offset <= MAX_RELATIVE_OFFSET
+            self.roll(now_ms, None if fits else run[0].base_offset)
+        self._write(data)
+        for batch in run:
+            self._count(batch)
+
+    def _write(self, data: memoryview) -> None:
+        segment = self._segments[-1]
+        file = segment.file()
+        try:
+            file.pwritev((data,), segment.size)
+        except StorageError:
+            # The rest of a torn batch must not remain after a shorter batch that is later written over its beginning.
+            with suppress(StorageError):
+                file.truncate(segment.size)
+            raise
+
+    def _count(self, batch: RecordBatch) -> None:
+        """The batch is written: update everything that depends on it."""
+        last_offset = batch.base_offset + batch.last_offset_delta
+        segment, producers = self._segments[-1], self.producers
+        segment.note(batch.size, last_offset, batch.max_timestamp)
+        if batch.leader_epoch != self.epochs.latest and batch.leader_epoch >= 0:
+            self.epochs.assign(batch.leader_epoch, batch.base_offset)
+        segment.note_ended(producers, producers.replay(batch))
+        self.log_end_offset = last_offset + 1
+
+    def roll(self, now_ms: int, base_offset: int | None = None) -> None:
+        """Begin a new segment at the end offset.
+
+        Segments join without a gap, even if the offsets have one, so that recovery can tell that no segment was lost.
+        If a gap is too large for the indexes, the segment must begin after it, at `base_offset`.
+        """
+        base, active = self.log_end_offset if base_offset is None else base_offset, self._segments[-1]
+        if not active.size and active.base_offset == base:
+            return
+        segment = new_segment(self._disk, self.directory, base, self.config, now_ms)
+        try:
+            self.producers.end_offset = base
+            if self.snapshots.take(self.producers):
+                self._unsynced.append(self.snapshots.path(base))
+            active.seal()
+        except StorageError:
+            # If the old segment gets more batches, they must not be cut off where the new segment would have begun.
+            with suppress(StorageError):
+                segment.remove()
+            raise
+        self._new_files = True
+        self._segments.append(segment)
+
+    def assign_epoch(self, leader_epoch: int) -> None:
+        """A leader of `leader_epoch` writes from here on. It may not have written anything yet."""
+        self.epochs.assign(leader_epoch, self.log_end_offset)
+
+    # Reading
+
+    def locate(self, offset: int, max_bytes: int, limit_offset: int, min_one_batch: bool = True) -> LogSlice | None:
+        """The records for a fetch: from the batch with `offset` on, all batches that end below `limit_offset`.
+
+        At most `max_bytes`, which may cut the last batch, and never beyond the segment. With `min_one_batch` the first
+        batch is always complete. None if there is nothing. Raises WireError(OFFSET_OUT_OF_RANGE) and StorageError.
+        """
+        if not self.log_start_offset <= offset <= self.log_end_offset:
+            raise WireError(
+                ErrorCode.OFFSET_OUT_OF_RANGE,
+                f"Received request for offset {offset} for partition {self.topic}-{self.partition}, but we only have"
+                f" log segments upto {self.log_end_offset} and starting from {self.log_start_offset}.",
+            )
+        if offset >= limit_offset or offset == self.log_end_offset or not self._segments:
+            return None
+        place = self._segments.locate(offset)
+        if place is None:
+            return None
+        length = max(max_bytes, place.size) if min_one_batch else max_bytes
+        segment = self._segments[place.number]
+        end = segment.size
+        if limit_offset < self._segments.end_of(place.number, self.log_end_offset):
+            end = segment.end_before(limit_offset)
+        if length < place.size or end <= place.position:
+            return None
+        return LogSlice(segment.file(), place.position, min(length, end - place.position))
+
+    def aborted_transactions(self, offset: int, records: LogSlice) -> list[AbortedTransaction]:
+        """The aborted transactions that may have records in `records`, the result of `locate(offset)`. There may be
+        others too.
+        """
+        return self._segments.aborted_transactions(offset, records, self.log_end_offset)
+
+    def read_batches(self, offset: int, end_offset: int | None = None) -> Iterator[RecordBatch]:
+        """The batches from the one with `offset` to the last one that begins below `end_offset`. May wait for
+        the disk.
+        """
+        return self._segments.read_batches(offset, self.log_end_offset if end_offset is None else end_offset)
+
+    def end_offset_for_epoch(self, epoch: int) -> tuple[int, int]:
+        """The largest known epoch up to `epoch`, and its end offset. (-1, -1) if it is unknown."""
+        return self.epochs.end_offset_for(epoch, self.log_end_offset)
+
+    # Durability
+
+    def flush_needed(self, now_ms: int) -> bool:
+        """Whether a flush is needed now, because of the topic's configuration or a complete segment."""
+        unflushed = self.log_end_offset - self.recovery_point
+        if unflushed <= 0 or not self._segments:
+            return False
+        return (
+            unflushed >= self.config.flush_messages
+            or now_ms - self.last_flush_ms >= self.config.flush_ms
+            or self.active.base_offset > self.recovery_point
+        )
+
+    def prepare_flush(self) -> Flush | None:
+        """Begin to make everything durable (`deferred.py`). None if it is durable, or if a flush is under way.
+
+        Raises StorageError.
+        """
+        if self._flush is not None or not self._segments:
+            return None
+        behind = self.recovery_point < self.log_end_offset or not self.active.synced
+        if not (behind or self._new_files or self.epochs.dirty):
+            return None
+        flush = Flush(self._disk, self.directory, self.log_end_offset, self.generation)
+        try:
+            for segment in self._segments[self._segments.number_of(self.recovery_point) :]:
+                flush.files += segment.take_unsynced()
+                self._new_files |= segment.transaction_index.take_new()
+        except StorageError:
+            self.take_back(flush)
+            raise
+        if self.epochs.dirty:
+            flush.epochs = (f"{self.directory}/{epochs_file.FILE_NAME}", self.epochs.to_file())
+            self.epochs.dirty = False
+        flush.paths, self._unsynced = self._unsynced, []
+        flush.new_files, self._new_files = self._new_files, False
+        flush.new_folder, self._new_folder = self._new_folder, False
+        self._flush = flush
+        return flush
+
+    def complete_flush(self, flush: Flush, now_ms: int) -> None:
+        """`flush.run()` has finished."""
+        self._flush = None
+        self.last_flush_ms = now_ms
+        if flush.generation == self.generation:
+            self.recovery_point = max(self.recovery_point, flush.offset)
+
+    def flush(self, now_ms: int) -> None:
+        """Make everything durable, and wait for it."""
+        flush = self.prepare_flush()
+        if flush is not None:
+            flush.run()
+            self.complete_flush(flush, now_ms)
+
+    # Truncating
+
+    def truncate_to(self, offset: int, now_ms: int) -> int:
+        """Remove every batch that reaches `offset` or beyond. Returns the new end offset, where the last remaining
+        batch ends.
+
+        The new end is below `offset` if `offset` was inside a batch, which a follower then fetches again. A gap in the
+        offsets can also put it below `offset`.
+        """
+        if offset >= self.log_end_offset:
+            self.epochs.truncate_from_end(self.log_end_offset)
+            return self.log_end_offset
+        if offset < self._segments[0].base_offset:
+            self.truncate_fully_and_start_at(offset, now_ms)
+            return offset
+        self.generation += 1
+        self._segments.remove_from(self._segments.number_of(offset) + 1)
+        active = self._segments[-1]
+        end_offset = active.truncate_to(offset)
+        self._end_at(end_offset)
+        self.log_start_offset = min(self.log_start_offset, end_offset)
+        self.snapshots.remove_after(end_offset)
+        self.producers = load_producers(self.snapshots, self._segments, end_offset, self.recovery_notes)
+        # The truncation is durable before new data is written there. Otherwise old batches could come back after new
+        # ones.
+        active.sync()
+        self._rewound()
+        return end_offset
+
+    def truncate_fully_and_start_at(self, offset: int, now_ms: int, *, log_start_offset: int | None = None) -> None:
+        """Remove everything, and start again with an empty segment at `offset`."""
+        self.generation += 1
+        self._segments.remove_from(0)
+        self.snapshots.remove_after(-1)
+        self.epochs.clear()
+        self.producers = ProducerStates(offset)
+        segment = new_segment(self._disk, self.directory, offset, self.config, now_ms)
+        self._segments.append(segment)
+        self._end_at(offset)
+        self.log_start_offset = offset if log_start_offset is None else log_start_offset
+        self._rewound()
+
+    def _end_at(self, offset: int) -> None:
+        self.log_end_offset = offset
+        self.recovery_point = min(self.recovery_point, offset)
+        self.epochs.truncate_from_end(offset)
+
+    def _rewound(self) -> None:
+        self._disk.fsync_directory(self.directory)
+        self._new_files = False
+        if self.on_rewind is not None:
+            self.on_rewind()
+
+    def advance_log_start(self, offset: int) -> Removal:
+        """Readers can no longer get records before `offset`. Returns the removal of the segments that are entirely
+        before it.
+
+        Their files are renamed at once, and the next start removes them too.
+        """
+        removal = Removal(self._disk)
+        if offset > self.log_start_offset:
+            self.log_start_offset = offset
+            self.epochs.truncate_from_start(offset)
+            while len(self._segments) > 1 and self._segments[1].base_offset <= offset:
+                removal.files += self._segments.pop(0).mark_deleted()
+            self.snapshots.remove_before(self._segments[0].base_offset)
+        return removal
+
+    def retained_from(self, high_watermark: int, now_ms: int) -> int:
+        """The log's start after retention. Segments that are not replicated yet stay."""
+        count = expired_segments(self._segments, self.config, high_watermark, self.log_end_offset, now_ms)
+        if count == len(self._segments):
+            return self.log_end_offset
+        return max(self._segments[count].base_offset, self.log_start_offset)
+
+    def go_on_in(self, copy: PartitionLog, directory: str) -> Removal:
+        """Continue in the files of a copy in another log directory, which ends where this log does. Its folder has just
+        been renamed to `directory`.
+
+        Returns the removal of the segments that are entirely before this log's start.
+        """
+        self.generation += 1
+        start_offset, self.log_start_offset = self.log_start_offset, copy.log_start_offset
+        self._disk, self.directory, self._segments = copy._disk, directory, copy._segments
+        for segment in self._segments:
+            segment.moved_to(directory)
+        self.snapshots = ProducerSnapshots(copy._disk, directory, copy.snapshots.offsets)
+        self.recovery_point = copy.recovery_point
+        self._unsynced = [directory + path[len(copy.directory) :] for path in copy._unsynced]
+        self._new_files = self._new_folder = self.epochs.dirty = True
+        return self.advance_log_start(start_offset)
+
+    def replace_segments(self, old: Sequence[Segment], new: Segment) -> None:
+        """`new` has replaced the neighbouring segments `old`. Readers of the old segments can continue."""
+        self._segments.replace(old, new)
+        self.snapshots.remove_except(segment.base_offset for segment in self._segments)
+
+    # Closing
+
+    def sync_with_next_flush(self, path: str) -> None:
+        """The file at `path` in the log's folder was written, and is not durable yet."""
+        self._unsynced.append(path)
+        self._new_files = True
+
+    def release_idle(self) -> int:
+        """Close the files of segments that were not used since the last call. Returns their number."""
+        return sum(segment.release_idle() for segment in self._segments)
+
+    def release(self) -> None:
+        """Close all files. The next use opens them again."""
+        for segment in self._segments:
+            segment.release()
+
+    def close(self, now_ms: int) -> None:
+        """Make everything durable, write the files that the next start needs, and close all files."""
+        flush = self.prepare_close()
+        if flush is not None:
+            flush.run()
+            self.complete_flush(flush, now_ms)
+        self.release()
+
+    def prepare_close(self) -> Flush | None:
+        """Write the files that the next start needs after a clean shutdown. Returns the last flush, or None if all is
+        durable.
+        """
+        if self._flush is not None:
+            self.take_back(self._flush)
+        self.active.complete_time_index()
+        begun = self.log_end_offset > self._segments[0].base_offset
+        if begun and self.snapshots.take(self.producers):
+            self.sync_with_next_flush(self.snapshots.path(self.log_end_offset))
+        return self.prepare_flush()
+
+    def take_back(self, flush: Flush) -> None:
+        """The current or failed flush may have stopped anywhere, so all of it must be repeated."""
+        self._flush = None
+        for segment in self._segments[self._segments.number_of(self.recovery_point) :]:
+            segment.unsync()
+        self.epochs.dirty |= flush.epochs is not None
+        self._unsynced += flush.paths
+        self._new_files |= flush.new_files
+        self._new_folder |= flush.new_folder
+
+    def abandon(self) -> None:
+        """Leave all files as they are, because the disk failed or the log will be removed. The log cannot be used
+        afterwards.
+        """
+        if self._flush is not None:
+            self._flush.abandon()
+            self._flush = None  # it holds open files, and this log may stay referenced for a long time
+        self._segments.clear()

@@ -1,0 +1,342 @@
+"""Opens a log: after a clean shutdown it checks the end, after a crash everything that may not be on disk.
+
+After a crash, recovery reads all batches from the segment with the recovery point on. It checks length, magic, CRC and
+offsets, and truncates the log at the first bad batch. Later segments are removed. Indexes, epochs and producers' states
+are rebuilt from the batches. Everything before the recovery point was synced, and is not read.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from barnabas.protocol.record_batch import CorruptRecords, RecordBatch
+from barnabas.protocol.types import ZERO_UUID
+from barnabas.storage.config import LogConfig
+from barnabas.storage.disk.checkpoint import MOVING_TO, PARTITION_METADATA, CorruptCheckpoint, parse_partition_metadata
+from barnabas.storage.disk.disk import Disk
+from barnabas.storage.log import leader_epochs as epochs_file
+from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs
+from barnabas.storage.log.partition_log import PartitionLog
+from barnabas.storage.log.producer_snapshots import SNAPSHOT_SUFFIX, ProducerSnapshots, load_producers
+from barnabas.storage.log.segment_swap import finish_swaps
+from barnabas.storage.producers.state import ProducerStates
+from barnabas.storage.segments import scan
+from barnabas.storage.segments.segment import (
+    INDEX_SUFFIX,
+    LOG_SUFFIX,
+    MAX_RELATIVE_OFFSET,
+    TIME_INDEX_SUFFIX,
+    TXN_INDEX_SUFFIX,
+    Segment,
+    new_segment,
+    segment_name,
+)
+from barnabas.storage.segments.segment_list import SegmentList
+
+_INDEX_SUFFIXES: Final = (INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX)
+
+
+def open_log(
+    disk: Disk,
+    directory: str,
+    topic: str,
+    partition: int,
+    config: LogConfig,
+    *,
+    clean: bool,
+    recovery_point: int = 0,
+    log_start_offset: int = 0,
+    cleaned_offset: int = 0,
+    now_ms: int = 0,
+) -> PartitionLog:
+    """Open the log in folder `directory`, or create it. The repairs are in its `recovery_notes`.
+
+    `clean`: the log was closed, and nothing has written to it since. `recovery_point`, `log_start_offset` and
+    `cleaned_offset` come from the checkpoints. Raises StorageError.
+    """
+    opening = _Opening(disk, directory, config, cleaned_offset, now_ms)
+    return opening.open(topic, partition, clean, recovery_point, log_start_offset)
+
+
+class _Opening:
+    def __init__(self, disk: Disk, directory: str, config: LogConfig, cleaned_offset: int, now_ms: int) -> None:
+        self.disk = disk
+        self.directory = directory
+        self.config = config
+        self.cleaned_offset = cleaned_offset
+        self.now_ms = now_ms
+        self.notes: list[str] = []
+        self.segments = SegmentList()
+        self.snapshots = ProducerSnapshots(disk, directory)
+        self.epochs = LeaderEpochs()
+        self.topic_id = ZERO_UUID
+
+    def open(self, topic: str, partition: int, clean: bool, recovery_point: int, log_start_offset: int) -> PartitionLog:
+        self.disk.make_directory(self.directory)
+        self._read_folder()
+        self._read_epochs()
+        producers: ProducerStates | None = None
+        if self.segments and not (clean and self._open_clean()):
+            producers = self._recover(recovery_point)
+            clean = False
+        end_offset = self._end_offset() if producers is None else producers.end_offset
+        if not self.segments or end_offset < log_start_offset:
+            self._start_empty(log_start_offset)
+            end_offset, producers = log_start_offset, ProducerStates(log_start_offset)
+            clean = False
+        while len(self.segments) > 1 and self.segments[1].base_offset <= log_start_offset:
+            self.segments.pop(0).remove()
+        log_start_offset = max(log_start_offset, self.segments[0].base_offset)
+        self.epochs.truncate_from_end(end_offset)
+        if not clean and end_offset == log_start_offset:
+            # No record shows whether the file is up to date. With an old epoch, a follower would ask where that epoch
+            # ended, and truncate its log there, below what it had acknowledged.
+            self.epochs.clear()
+        self._complete_epochs(log_start_offset, end_offset)
+        self.snapshots.remove_after(end_offset)
+        self.snapshots.remove_except(segment.base_offset for segment in self.segments)
+        log = PartitionLog(
+            self.disk,
+            self.directory,
+            topic,
+            partition,
+            self.config,
+            topic_id=self.topic_id,
+            segments=self.segments,
+            snapshots=self.snapshots,
+            producers=ProducerStates(end_offset) if producers is None else producers,
+            epochs=self.epochs,
+            log_start_offset=log_start_offset,
+            log_end_offset=end_offset,
+            recovery_point=end_offset if clean else min(recovery_point, end_offset),
+            clean=clean,
+            now_ms=self.now_ms,
+        )
+        log.recovery_notes = self.notes
+        if not clean and self.topic_id != ZERO_UUID:
+            # The process that wrote it may have died before it was durable, and it must not be older than the records.
+            log.sync_with_next_flush(f"{self.directory}/{PARTITION_METADATA}")
+        if producers is None:
+            log.producers = load_producers(self.snapshots, self.segments, end_offset, self.notes)
+        return log
+
+    def _read_folder(self) -> None:
+        """Find the segments and snapshots. Remove the files of an interrupted deletion or compaction."""
+        sizes = finish_swaps(self.disk, self.directory)
+        bases = [int(name[: -len(LOG_SUFFIX)]) for name in sizes if _is_numbered(name, LOG_SUFFIX)]
+        for base in sorted(bases):
+            name = f"{base:020d}"
+            self.segments.append(
+                Segment(
+                    self.disk,
+                    segment_name(self.directory, base),
+                    base,
+                    index_interval=self.config.index_interval_bytes,
+                    size=sizes[name + LOG_SUFFIX],
+                    created_ms=self.now_ms,
+                    index_bytes=sizes.get(name + INDEX_SUFFIX),
+                    time_index_bytes=sizes.get(name + TIME_INDEX_SUFFIX),
+                    transaction_index_bytes=sizes.get(name + TXN_INDEX_SUFFIX),
+                )
+            )
+        # Empty segments in the middle are left by failed rolls. The log starts with the first segment, even if it is
+        # empty: Kafka's cleaner or a crash may have emptied it, and then the later segments cannot be used without it.
+        for segment in [segment for segment in self.segments[1:-1] if not segment.size]:
+            segment.remove()
+            self.segments.remove(segment)
+        known = set(bases)
+        for name in sizes:
+            if any(_is_numbered(name, suffix) and int(name[:20]) not in known for suffix in _INDEX_SUFFIXES):
+                self.disk.remove(f"{self.directory}/{name}")
+        offsets = [int(name[:20]) for name in sizes if _is_numbered(name, SNAPSHOT_SUFFIX)]
+        self.snapshots = ProducerSnapshots(self.disk, self.directory, offsets)
+        if PARTITION_METADATA in sizes:
+            self._read_partition_metadata()
+        if MOVING_TO in sizes:  # the log did not move
+            self.disk.remove(f"{self.directory}/{MOVING_TO}")
+            self.disk.fsync_directory(self.directory)
+
+    def _read_partition_metadata(self) -> None:
+        data = self.disk.read_file(f"{self.directory}/{PARTITION_METADATA}")
+        try:
+            self.topic_id = ZERO_UUID if data is None else parse_partition_metadata(data)
+        except CorruptCheckpoint as error:
+            self.notes.append(f"{PARTITION_METADATA}: {error}")
+
+    def _read_epochs(self) -> None:
+        data = self.disk.read_file(f"{self.directory}/{epochs_file.FILE_NAME}")
+        try:
+            self.epochs = LeaderEpochs() if data is None else LeaderEpochs.from_file(data)
+        except CorruptCheckpoint as error:
+            self.notes.append(f"{epochs_file.FILE_NAME}: {error}; the epochs are read from the log")
+            self.epochs.dirty = True
+
+    def _complete_epochs(self, log_start_offset: int, end_offset: int) -> None:
+        """The file may be missing, and a crash may move the log's start back to before the first known epoch."""
+        known = self.epochs.entries()
+        first = known[0][1] if known else end_offset
+        if log_start_offset < first:
+            self.epochs.clear()
+            self._read_epochs_before(first)
+            for epoch, start_offset in known:
+                if epoch > self.epochs.latest:
+                    self.epochs.assign(epoch, start_offset)
+        self.epochs.truncate_from_start(log_start_offset)
+
+    def _read_epochs_before(self, offset: int) -> None:
+        found = ReadEpochs(self.epochs, [])
+        for segment in self.segments:
+            for header in segment.headers():
+                if header.base_offset >= offset:
+                    return
+                found.add(header.leader_epoch, header.base_offset, header.last_offset)
+
+    def _open_clean(self) -> bool:
+        """Find the log's end. Returns False if the active segment is not as a clean shutdown leaves it."""
+        self._check_indexes(self.segments[:-1])
+        self._check_transaction_indexes(self.segments)
+        active = self.segments[-1]
+        if not active.size and len(self.segments) > 1:
+            active = self._choose_active(active, self.segments[-2])
+        if active.open_end():
+            return True
+        self.notes.append(f"{active.name}{LOG_SUFFIX}: its end is not what a clean shutdown leaves")
+        return False
+
+    def _choose_active(self, last: Segment, previous: Segment) -> Segment:
+        """An empty last segment may be left over from a failed roll, after which the previous segment was still written
+        to.
+        """
+        if previous.open_end() and previous.tail is not None and previous.tail.offsets[-1] > last.base_offset:
+            self._remove_from(len(self.segments) - 1)
+            return previous
+        previous.tail = None
+        return last
+
+    def _check_indexes(self, segments: list[Segment]) -> None:
+        for segment in segments:
+            if not segment.has_indexes:
+                self.notes.append(f"{segment.name}: an index is missing or damaged; both are rebuilt")
+                segment.rebuild_indexes()
+
+    def _check_transaction_indexes(self, segments: list[Segment]) -> None:
+        """`segments` are the first ones of the log."""
+        for number, segment in enumerate(segments):
+            if not segment.transaction_index.is_whole:
+                self.notes.append(f"{segment.transaction_index.path} is damaged, and is rebuilt")
+                before = SegmentList(segments[:number])
+                producers = load_producers(self.snapshots, before, segment.base_offset, self.notes)
+                segment.transaction_index.clear()
+                for batch in segment.batches():
+                    segment.note_ended(producers, producers.replay(batch))
+                # Do this at once: the index counts as durable, and one that is cut between two entries looks complete.
+                for file in segment.transaction_index.take_unsynced():
+                    file.fdatasync()
+
+    def _end_offset(self) -> int:
+        tail = self.segments[-1].tail if self.segments else None
+        return tail.offsets[-1] if tail is not None else 0
+
+    def _start_empty(self, offset: int) -> None:
+        if self.segments:
+            self.notes.append(f"the log ends before its start offset {offset}: all segments are removed")
+            self.segments.remove_from(0)
+            self.snapshots.remove_after(-1)
+            self.disk.fsync_directory(self.directory)
+        self.epochs.clear()
+        self.segments.append(new_segment(self.disk, self.directory, offset, self.config, self.now_ms))
+
+    def _recover(self, recovery_point: int) -> ProducerStates:
+        """Read everything that may not be durable, and truncate at the first bad batch. Returns the producers' state at
+        the new end.
+        """
+        first = self.segments.number_of(recovery_point)
+        end_offset = self.segments[first].base_offset
+        durable = SegmentList(self.segments[:first])
+        self._check_indexes(durable)
+        self._check_transaction_indexes(durable)
+        if durable:
+            # The last entry was written when the next segment began, perhaps after everything else in it was synced.
+            durable[-1].read_max_timestamp()
+        self.snapshots.remove_after(end_offset)
+        claimed = self.epochs.take_from(end_offset)
+        if recovery_point < end_offset and not claimed:
+            # Retention removed batches that the file may not have known yet. Its last epoch may have ended before that.
+            self.epochs.clear()
+        epochs = ReadEpochs(self.epochs, claimed)
+        producers = load_producers(self.snapshots, durable, end_offset, self.notes)
+        for number in range(first, len(self.segments)):
+            segment = self.segments[number]
+            if not self._follows(segment, end_offset):
+                # An empty last segment may also be left by a failed roll.
+                self.notes.append(
+                    f"{segment.name}{LOG_SUFFIX} does not begin at {end_offset}, where the one before ends"
+                )
+                self._remove_from(number)
+                break
+            producers.end_offset = segment.base_offset
+            if number:
+                self.snapshots.take(producers)
+            good = self._recover_segment(segment, producers, epochs)
+            end_offset = producers.end_offset
+            if not good or end_offset <= recovery_point:
+                # The next recovery may begin after this segment, so the removed batches must not come back then.
+                segment.sync()
+            if not good:
+                self._remove_from(number + 1)
+                break
+        for segment in self.segments[first:-1]:
+            segment.seal()
+        return producers
+
+    def _follows(self, segment: Segment, end_offset: int) -> bool:
+        """Whether the segment continues the log at `end_offset` without a loss.
+
+        Cleaned segments were durable before. If Apache Kafka cleaned them, the end of a segment may be missing.
+        """
+        return segment.base_offset == end_offset or end_offset < segment.base_offset <= self.cleaned_offset
+
+    def _recover_segment(self, segment: Segment, producers: ProducerStates, epochs: ReadEpochs) -> bool:
+        """Recover a segment, and cut it at the first bad batch. Returns whether all of it was good."""
+        size = segment.size
+        segment.start_over()
+        for batch in scan.batches(segment.file(), 0, size):
+            if not self._is_good(batch, producers.end_offset, segment):
+                break
+            try:
+                completed = producers.replay(batch)
+            except CorruptRecords:
+                break
+            epochs.add(batch.leader_epoch, batch.base_offset, batch.last_offset)
+            segment.note(batch.size, batch.last_offset, batch.max_timestamp)
+            segment.note_ended(producers, completed)
+        segment.complete_time_index()
+        if segment.size == size:
+            return True
+        self.notes.append(
+            f"{segment.name}{LOG_SUFFIX} is cut from {size} to {segment.size} bytes:"
+            f" no good batch at offset {producers.end_offset}"
+        )
+        segment.file().truncate(segment.size)
+        return False
+
+    @staticmethod
+    def _is_good(batch: RecordBatch, expected: int, segment: Segment) -> bool:
+        return (
+            batch.base_offset >= expected
+            and batch.last_offset_delta >= 0
+            and batch.last_offset - segment.base_offset <= MAX_RELATIVE_OFFSET
+            and batch.verify_crc()
+        )
+
+    def _remove_from(self, number: int) -> None:
+        if number == len(self.segments):
+            return
+        for segment in self.segments[number:]:
+            self.notes.append(f"{segment.name}{LOG_SUFFIX} is removed, because the log before it is damaged")
+        self.segments.remove_from(number)
+        self.disk.fsync_directory(self.directory)
+
+
+def _is_numbered(name: str, suffix: str) -> bool:
+    return len(name) == 20 + len(suffix) and name.endswith(suffix) and name[:20].isdigit()

@@ -1,0 +1,369 @@
+"""A leader's checks of the records that a client produces to one partition, before they get their offsets.
+
+Every batch that passes these checks has the following properties:
+
+- It is the only batch. It is complete, has magic 2, the right CRC and base offset 0, and is within the size limit.
+- It claims as many records as offsets, and is not a control batch.
+- It has a sequence if it has a producer id, and a producer id if it is transactional.
+- Its codec is known, and Java can read its framing.
+- Its timestamp type is the topic's, and so is its codec unless the topic leaves that to the producer.
+
+Apache Kafka reads every record. This module reads the header, and reads the records only when it has to: for the keys
+of a compacted topic, for a lower bound on timestamps, for a codec other than the topic's, and for a header that looks
+wrong (Kafka corrects or refuses such a header after reading the records). `ProduceRules.full` makes it always read them
+all. Otherwise anything that the header does not show is trusted. The records of a batch with a valid CRC are the
+producer's responsibility, and readers check them again.
+
+The batch is checked and, where needed, patched in the memory it arrived in. Only a change of codec builds a new batch.
+"""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.record_batch import (
+    BATCH_OVERHEAD,
+    COMPRESSION_MASK,
+    DEFAULT_MAX_DECOMPRESSED,
+    LENGTH_OFFSET,
+    LOG_OVERHEAD,
+    MAGIC,
+    MAGIC_OFFSET,
+    NO_TIMESTAMP,
+    Compression,
+    CorruptRecords,
+    DecompressionLimitExceeded,
+    Record,
+    RecordBatch,
+)
+from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.types import decode_varint
+from barnabas.storage.config import MAX_LONG, NO_RECORD_LIMIT, LogConfig, SchemaRule
+
+_ZSTD_SINCE_VERSION = 7
+_LATEST_VERSION = 13
+_MIN_RECORD_BYTES = 7
+"""The smallest record: length, attributes, two deltas, null key, null value, no headers."""
+_MIN_LEGACY_BYTES = 14
+"""The minimum length of a batch of any magic."""
+_MAX_RECORD_ERRORS = 100
+"""Clients show only the first few. A million of them would make the answer larger than the request."""
+
+_LENGTH = struct.Struct(">i")
+_FRAME_STARTS = {
+    Compression.GZIP: b"\x1f\x8b\x08",
+    Compression.SNAPPY: b"\x82SNAPPY\x00",
+    Compression.LZ4: b"\x04\x22\x4d\x18",
+    Compression.ZSTD: b"\x28\xb5\x2f\xfd",
+}
+_LZ4_FLAGS_OFFSET = 4
+_LZ4_BLOCKS_INDEPENDENT = 0x20
+
+
+class RecordError(NamedTuple):
+    """The reason why one record was refused. `batch_index` is its place in the batch, from 0."""
+
+    batch_index: int
+    message: str
+
+
+class RejectedRecords(WireError):
+    """A refusal that names individual records, for `record_errors` of the Produce response."""
+
+    def __init__(self, code: ErrorCode, message: str, record_errors: Sequence[RecordError]) -> None:
+        super().__init__(code, message)
+        self.record_errors = tuple(record_errors)
+
+
+@dataclass(frozen=True, slots=True)
+class ProduceRules:
+    """A topic's rules for produced batches. Sizes are in bytes, times in ms."""
+
+    max_message_bytes: int = 1_048_588
+    segment_bytes: int = 1_073_741_824
+    compression: Compression | None = None
+    """The codec for stored batches. None keeps the producer's."""
+    compression_level: int | None = None
+    log_append_time: bool = False
+    timestamp_before_max_ms: int = MAX_LONG
+    timestamp_after_max_ms: int = 3_600_000
+    compacted: bool = False
+    full: bool = False
+    """Read every record of every batch, with `barnabas.record.validation=full`."""
+    max_decompressed_bytes: int = DEFAULT_MAX_DECOMPRESSED
+    max_decompressed_record_bytes: int = NO_RECORD_LIMIT
+    """The largest record in a compressed batch."""
+    schemas: tuple[SchemaRule, ...] = ()
+    """`broker.schema_checks` enforces these."""
+    reads_records: bool = field(init=False)
+    """Whether every batch's records are read. Otherwise only those of suspicious batches are."""
+
+    def __post_init__(self) -> None:
+        bounded = not self.log_append_time and self.timestamp_before_max_ms < MAX_LONG
+        object.__setattr__(self, "reads_records", self.full or self.compacted or bounded)
+
+    @classmethod
+    def of(cls, config: LogConfig, *, full: bool = False) -> ProduceRules:
+        """The rules of a topic with `config`."""
+        producer = config.compression_type == "producer"
+        codec = None if producer else Compression.of(config.compression_type)
+        levels = {
+            Compression.GZIP: config.compression_gzip_level,
+            Compression.LZ4: config.compression_lz4_level,
+            Compression.ZSTD: config.compression_zstd_level,
+        }
+        return cls(
+            max_message_bytes=config.max_message_bytes,
+            max_decompressed_record_bytes=config.max_decompressed_message_bytes,
+            segment_bytes=config.segment_bytes,
+            compression=codec,
+            compression_level=None if codec is None else levels.get(codec),
+            log_append_time=config.log_append_time,
+            timestamp_before_max_ms=config.message_timestamp_before_max_ms,
+            timestamp_after_max_ms=config.message_timestamp_after_max_ms,
+            compacted=config.compact,
+            full=full,
+            schemas=config.schema_rules,
+        )
+
+
+def only_batch(records: memoryview, *, version: int = _LATEST_VERSION) -> RecordBatch:
+    """The batch in `records`. WireError if they are not exactly one complete batch of magic 2. This does not depend on
+    the partition.
+
+    It is a view of `records`, which are copied unless they are writable. `version` is that of the Produce request.
+    """
+    if records.readonly:
+        records = memoryview(bytearray(records))
+    try:
+        batch = RecordBatch(records)
+    except CorruptRecords as error:
+        raise _malformed(records, error) from None
+    if batch.size != len(records) and _batch_at(records, batch.size):
+        raise WireError(ErrorCode.INVALID_RECORD, "A partition's records must be exactly one batch")
+    if version < _ZSTD_SINCE_VERSION and batch.attributes & COMPRESSION_MASK == Compression.ZSTD:
+        raise WireError(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, f"Produce version {version} does not support zstd")
+    return batch
+
+
+def validate_batch(batch: RecordBatch, *, config: ProduceRules, now_ms: int) -> RecordBatch:
+    """Check the batch from `only_batch`, so that it can get its offset and be appended. WireError if the partition must
+    refuse it.
+
+    It is changed in place, unless it has to be compressed again.
+    """
+    _check_header(batch, config)
+    bounded = batch.is_compressed and config.max_decompressed_record_bytes < NO_RECORD_LIMIT
+    if config.reads_records or bounded or not _looks_right(batch, config, now_ms):
+        batch = _read_records(batch, config, now_ms)
+    elif config.log_append_time:
+        batch.stamp(now_ms, log_append_time=True)
+    if batch.size > config.segment_bytes:
+        raise WireError(
+            ErrorCode.RECORD_LIST_TOO_LARGE,
+            f"A batch of {batch.size} bytes exceeds the segment size of {config.segment_bytes}",
+        )
+    return batch
+
+
+def _malformed(records: memoryview, error: CorruptRecords) -> WireError:
+    """The reason to refuse `records`, which do not start with a complete batch of magic 2."""
+    if not _batch_at(records, 0):
+        return WireError(ErrorCode.INVALID_RECORD, f"{len(records)} bytes hold no complete batch")
+    if records[MAGIC_OFFSET] != MAGIC:
+        return WireError(ErrorCode.INVALID_RECORD, f"Batches must be of magic 2, not {records[MAGIC_OFFSET]}")
+    return WireError(ErrorCode.CORRUPT_MESSAGE, str(error))
+
+
+def _batch_at(records: memoryview, position: int) -> bool:
+    """Whether a complete batch of any magic is at `position`.
+
+    Raises CORRUPT_MESSAGE if there is neither a complete batch nor the beginning of one.
+    """
+    left = len(records) - position
+    if left < LOG_OVERHEAD:
+        return False
+    length: int = _LENGTH.unpack_from(records, position + LENGTH_OFFSET)[0]
+    if length < _MIN_LEGACY_BYTES:
+        raise WireError(ErrorCode.CORRUPT_MESSAGE, f"A batch claims a length of {length} bytes")
+    if left <= MAGIC_OFFSET:
+        return False
+    if records[position + MAGIC_OFFSET] > MAGIC:
+        raise WireError(ErrorCode.CORRUPT_MESSAGE, f"Unknown batch magic {records[position + MAGIC_OFFSET]}")
+    return LOG_OVERHEAD + length <= left
+
+
+def _check_header(batch: RecordBatch, config: ProduceRules) -> None:
+    """Refuse errors that the header shows, in Kafka's order."""
+    if batch.base_offset:
+        raise WireError(ErrorCode.INVALID_RECORD, f"The base offset must be 0, not {batch.base_offset}")
+    if batch.size > config.max_message_bytes:
+        raise _too_large(batch.size, config)
+    if not batch.verify_crc():
+        raise WireError(ErrorCode.CORRUPT_MESSAGE, f"The batch's CRC is not the {batch.crc:#010x} it claims")
+    codec = batch.attributes & COMPRESSION_MASK
+    if codec > Compression.ZSTD:
+        raise WireError(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, f"Unknown compression type {codec}")
+    if batch.last_offset_delta + 1 != batch.records_count or batch.records_count <= 0:
+        raise WireError(
+            ErrorCode.INVALID_RECORD,
+            f"The batch claims {batch.records_count} records and {batch.last_offset_delta + 1} offsets",
+        )
+    if batch.is_control:
+        raise WireError(ErrorCode.INVALID_RECORD, "Clients may not write control records")
+    if batch.has_producer_id:
+        if batch.base_sequence < 0:
+            raise WireError(ErrorCode.INVALID_RECORD, f"Producer {batch.producer_id} sent no sequence number")
+    elif batch.is_transactional:
+        raise WireError(ErrorCode.INVALID_RECORD, "A transactional batch needs a producer id")
+
+
+def _too_large(size: int, config: ProduceRules) -> WireError:
+    return WireError(
+        ErrorCode.MESSAGE_TOO_LARGE, f"The batch of {size} bytes exceeds max.message.bytes={config.max_message_bytes}"
+    )
+
+
+def _looks_right(batch: RecordBatch, config: ProduceRules, now_ms: int) -> bool:
+    """Whether there is no reason to read the records. A correct batch passes in constant time."""
+    if batch.log_append_time:
+        return False
+    if not config.log_append_time:
+        first, last = batch.base_timestamp, batch.max_timestamp
+        if (
+            last - now_ms > config.timestamp_after_max_ms
+            or last < max(first, NO_TIMESTAMP)
+            or (batch.records_count == 1 and last != first)
+        ):
+            return False
+    codec = batch.attributes & COMPRESSION_MASK
+    if config.compression is not None and codec != config.compression:
+        return False
+    if codec:
+        return _frame_looks_right(Compression(codec), batch.view[BATCH_OVERHEAD:])
+    return _first_record_looks_right(batch)
+
+
+def _frame_looks_right(codec: Compression, frame: memoryview) -> bool:
+    start = _FRAME_STARTS[codec]
+    if frame[: len(start)] != start:
+        return False
+    return codec != Compression.LZ4 or _blocks_independent(frame)
+
+
+def _blocks_independent(lz4_frame: memoryview) -> bool:
+    return len(lz4_frame) > _LZ4_FLAGS_OFFSET and bool(lz4_frame[_LZ4_FLAGS_OFFSET] & _LZ4_BLOCKS_INDEPENDENT)
+
+
+def _first_record_looks_right(batch: RecordBatch) -> bool:
+    """Whether the first record leaves room for the others, and fills the batch if it is the only record."""
+    try:
+        length, start = decode_varint(batch.view, BATCH_OVERHEAD, max_bytes=5)
+    except (IndexError, ValueError):
+        return False
+    room = batch.size - start - _MIN_RECORD_BYTES * (batch.records_count - 1)
+    if length < _MIN_RECORD_BYTES - 1:
+        return False
+    return length == room if batch.records_count == 1 else length <= room
+
+
+def _read_records(batch: RecordBatch, config: ProduceRules, now_ms: int) -> RecordBatch:
+    """Check every record. Then correct the header, or build the batch again if its codec or offsets differ."""
+    if batch.compression == Compression.LZ4 and not _blocks_independent(batch.view[BATCH_OVERHEAD:]):
+        raise WireError(
+            ErrorCode.INVALID_RECORD, "lz4 blocks must be independent: Java's clients cannot read linked ones"
+        )
+    try:
+        if batch.is_compressed and config.max_decompressed_record_bytes < NO_RECORD_LIMIT:
+            _check_record_sizes(batch, config)
+        max_timestamp, in_order = _check_records(batch, config, now_ms)
+        target = batch.compression if config.compression is None else config.compression
+        if target != batch.compression or (batch.is_compressed and not in_order):
+            return _rebuild(batch, target, config, now_ms)
+    except DecompressionLimitExceeded as error:
+        raise WireError(ErrorCode.MESSAGE_TOO_LARGE, str(error)) from None
+    except CorruptRecords as error:
+        raise WireError(ErrorCode.INVALID_RECORD, str(error)) from None
+    if config.log_append_time:
+        max_timestamp = now_ms
+    if batch.log_append_time != config.log_append_time or batch.max_timestamp != max_timestamp:
+        batch.stamp(max_timestamp, log_append_time=config.log_append_time)
+    return batch
+
+
+def _check_record_sizes(batch: RecordBatch, config: ProduceRules) -> None:
+    """Refuse records that are larger than the topic allows. Whether they are complete is checked later."""
+    payload, position = batch.payload(config.max_decompressed_bytes), 0
+    limit = config.max_decompressed_record_bytes
+    while position < len(payload):
+        try:
+            size, position = decode_varint(payload, position)
+        except (ValueError, IndexError):
+            return
+        if size > limit:
+            raise WireError(
+                ErrorCode.INVALID_RECORD, f"A record of {size} bytes exceeds max.decompressed.message.bytes={limit}"
+            )
+        if size <= 0:
+            return
+        position += size
+
+
+def _check_records(batch: RecordBatch, config: ProduceRules, now_ms: int) -> tuple[int, bool]:
+    """The largest timestamp, and whether offsets ascend one by one. RejectedRecords if a record breaks the rules."""
+    errors: list[RecordError] = []
+    code = ErrorCode.INVALID_RECORD
+    max_timestamp = NO_TIMESTAMP
+    in_order = True
+    for index, record in enumerate(batch.records(config.max_decompressed_bytes)):
+        if record.offset != index:
+            in_order = False
+        if record.timestamp > max_timestamp:
+            max_timestamp = record.timestamp
+        if config.compacted and record.key is None:
+            reason: str | None = "Records in a compacted topic need a key"
+        else:
+            reason = _timestamp_error(record, batch, config, now_ms)
+            if reason is not None:
+                code = ErrorCode.INVALID_TIMESTAMP
+        if reason is not None and len(errors) < _MAX_RECORD_ERRORS:
+            errors.append(RecordError(index, reason))
+    if not errors:
+        return max_timestamp, in_order
+    what = "timestamps" if code == ErrorCode.INVALID_TIMESTAMP else "records"
+    raise RejectedRecords(code, f"The batch has invalid {what}; the first: {errors[0].message}", errors)
+
+
+def _timestamp_error(record: Record, batch: RecordBatch, config: ProduceRules, now_ms: int) -> str | None:
+    if not config.log_append_time and record.timestamp != NO_TIMESTAMP:
+        age = now_ms - record.timestamp
+        if -config.timestamp_after_max_ms <= age <= config.timestamp_before_max_ms:
+            return None
+        low, high = now_ms - config.timestamp_before_max_ms, now_ms + config.timestamp_after_max_ms
+        return f"Timestamp {record.timestamp} is out of range: it should be within [{low}, {high}]"
+    if batch.log_append_time:
+        return "A producer may not set the timestamp type to LogAppendTime"
+    return None
+
+
+def _rebuild(batch: RecordBatch, codec: Compression, config: ProduceRules, now_ms: int) -> RecordBatch:
+    """Build a batch with the same records, another codec, and offsets 0, 1, ..."""
+    builder = BatchBuilder(
+        codec,
+        level=config.compression_level if codec == config.compression else None,
+        producer_id=batch.producer_id,
+        producer_epoch=batch.producer_epoch,
+        base_sequence=batch.base_sequence,
+        transactional=batch.is_transactional,
+        log_append_time_ms=now_ms if config.log_append_time else None,
+    )
+    for record in batch.records(config.max_decompressed_bytes):
+        builder.append(record.timestamp, record.key, record.value, record.headers)
+    rebuilt = RecordBatch(builder.build())
+    if rebuilt.size > config.max_message_bytes:
+        raise _too_large(rebuilt.size, config)
+    return rebuilt

@@ -1,0 +1,102 @@
+"""Checks whether a folder holds a log that this broker should have, and opens it.
+
+Opening a log repairs it, which may change its files. So the owner of a folder is determined without opening the log.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from barnabas.protocol.types import ZERO_UUID
+from barnabas.storage.config import LogConfig
+from barnabas.storage.disk.checkpoint import PARTITION_METADATA, CorruptCheckpoint, parse_partition_metadata
+from barnabas.storage.disk.disk import Disk, Entry, StorageError
+from barnabas.storage.disk.folder_names import is_segment
+from barnabas.storage.disk.log_directory import LogDirectory
+from barnabas.storage.log.partition_log import PartitionLog
+from barnabas.storage.log.recovery import open_log
+
+
+@dataclass(frozen=True, slots=True)
+class Unclaimed:
+    """A folder that is not the log which this broker should have."""
+
+    topic_id: bytes
+    """The id in the folder, or ZERO_UUID if there is none."""
+    is_log: bool
+    """Whether a broker has written to the folder."""
+
+
+@dataclass(slots=True)
+class LogLoad:
+    """One log to open. `run` may be called in any thread. The result goes to `LogManager.add`."""
+
+    directory: LogDirectory
+    folder: str
+    topic: str
+    partition: int
+    config: LogConfig
+    now_ms: int
+
+    def run(self) -> PartitionLog:
+        """Open the log, and recover it after a crash. Raises StorageError."""
+        key = (self.topic, self.partition)
+        log = open_log(
+            self.directory.disk,
+            self.folder,
+            self.topic,
+            self.partition,
+            self.config,
+            clean=self.directory.clean,
+            recovery_point=self.directory.recovery_points.get(key, 0),
+            log_start_offset=self.directory.log_start_offsets.get(key, 0),
+            cleaned_offset=self.directory.cleaner_offsets.get(key, 0),
+            now_ms=self.now_ms,
+        )
+        log.release()
+        return log
+
+    def run_if(self, topic_id: bytes | None) -> PartitionLog | Unclaimed:
+        """Open the log if it belongs to the topic with this id. With None no log is wanted, and nothing is opened.
+
+        Raises StorageError, except for a folder that is not needed.
+        """
+        if topic_id is None:
+            try:
+                return self._look()
+            except StorageError:
+                return Unclaimed(ZERO_UUID, is_log=False)
+        if topic_id_in(self.directory.disk, self.folder) == topic_id:
+            return self.run()
+        found = self._look()
+        return self.run() if found.topic_id == ZERO_UUID and self._may_be_ours() else found
+
+    def _look(self) -> Unclaimed:
+        disk = self.directory.disk
+        return Unclaimed(topic_id_in(disk, self.folder), is_log=is_log(disk.scan(self.folder)))
+
+    def _may_be_ours(self) -> bool:
+        """Whether a folder without a topic id can be the log that is wanted.
+
+        The first flush makes the topic id durable. If it is missing, the machine lost power before any record was
+        promised to be durable, and existing records may be from another topic.
+        """
+        if self.directory.recovery_points.get((self.topic, self.partition)):
+            return True
+        entries = self.directory.disk.scan(self.folder)
+        return not entries or (is_log(entries) and not any(entry.size for entry in entries if is_segment(entry.name)))
+
+
+def topic_id_in(disk: Disk, folder: str) -> bytes:
+    """The id of the topic whose records a folder has, or ZERO_UUID if it is missing. Raises StorageError."""
+    data = disk.read_file(f"{folder}/{PARTITION_METADATA}")
+    try:
+        return ZERO_UUID if data is None else parse_partition_metadata(data)
+    except CorruptCheckpoint:
+        return ZERO_UUID
+
+
+def is_log(entries: Sequence[Entry]) -> bool:
+    """Whether a folder with these entries has a log, or the beginning of one."""
+    return any(is_segment(entry.name) or entry.name.startswith(PARTITION_METADATA) for entry in entries)

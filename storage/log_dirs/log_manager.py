@@ -1,0 +1,542 @@
+"""Finds, loads, creates, deletes and closes a broker's logs, in all its log directories.
+
+If a disk fails, its directory goes offline with all its logs (`mark_offline`), and the others go on. Work that may wait
+for a disk is an object with a `run()` for a thread: `LogLoad`, `Checkpoint`, `Removal`. Everything else is called from
+one thread.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+
+from barnabas.protocol.types import ZERO_UUID
+from barnabas.storage.config import LogConfig
+from barnabas.storage.disk.checkpoint import (
+    CLEANER_OFFSETS,
+    HIGH_WATERMARKS,
+    LOG_START_OFFSETS,
+    PARTITION_METADATA,
+    RECOVERY_POINTS,
+    TopicPartition,
+    format_partition_metadata,
+)
+from barnabas.storage.disk.disk import Disk, StorageError
+from barnabas.storage.disk.folder_names import DELETED, STRAY, partition_of
+from barnabas.storage.disk.log_directory import LogDirectory, WrongDirectory
+from barnabas.storage.log.deferred import Checkpoint, Removal, Write
+from barnabas.storage.log.partition_log import PartitionLog
+from barnabas.storage.log.recovery import open_log
+from barnabas.storage.log_dirs.loading import LogLoad, topic_id_in
+from barnabas.storage.log_dirs.moved_logs import left_behind
+from barnabas.storage.log_dirs.stray_logs import take_back, wanted_again
+
+_SYNC_ALL_ABOVE = 32
+_MOST_PREFERRED = 100_000
+"""The number of directories to remember for logs that do not exist. Clients may name topics that never will."""
+
+
+class LogManager:
+    """The logs of one broker by topic and partition."""
+
+    def __init__(self, disks: Sequence[Disk]) -> None:
+        self.directories = [LogDirectory(disk) for disk in disks]
+        self._logs: dict[TopicPartition, PartitionLog] = {}
+        self._places: dict[TopicPartition, LogDirectory] = {}
+        self._unloaded: dict[TopicPartition, LogDirectory] = {}
+        """Logs that are not added yet. Their entries in the checkpoints stay."""
+        self._left: dict[TopicPartition, LogDirectory] = {}
+        """The old directories of logs that have moved. Their old folders may still count after a crash."""
+        self._preferred: dict[TopicPartition, LogDirectory] = {}
+        self._cleaned: dict[TopicPartition, int] = {}
+        """The offsets up to which logs were cleaned."""
+        self._decided_starts: dict[TopicPartition, int] = {}
+        """The new starts of logs, which take effect once they are on disk."""
+
+    def open(self, cluster_id: str | None, node_id: int) -> None:
+        """Lock the directories for this process. Raises DirectoryLocked or WrongDirectory, and StorageError if none
+        works.
+        """
+        try:
+            self._open(cluster_id, node_id)
+        except BaseException:
+            for directory in self.directories:
+                directory.close(None)
+            raise
+
+    def _open(self, cluster_id: str | None, node_id: int) -> None:
+        for directory in self.directories:
+            directory.open(cluster_id, node_id)
+        ids = [directory.directory_id for directory in self.directories if directory.directory_id != ZERO_UUID]
+        if len(set(ids)) < len(ids):
+            paths = ", ".join(directory.path for directory in self.directories)
+            raise WrongDirectory(f"two of {paths} have the same directory id: one is a copy of the other")
+        if self.directories and not self.online:
+            raise StorageError("log.dirs", "", OSError(0, "; ".join(str(d.offline) for d in self.directories)))
+
+    @property
+    def online(self) -> list[LogDirectory]:
+        return [directory for directory in self.directories if directory.offline is None]
+
+    @property
+    def previous_broker_epoch(self) -> int:
+        """The broker epoch of the last clean shutdown. -1 if a directory was not closed cleanly, or if they differ."""
+        epochs = {directory.previous_broker_epoch for directory in self.directories}
+        return epochs.pop() if len(epochs) == 1 else -1
+
+    # Loading
+
+    def plan_loading(
+        self,
+        config_of: Callable[[str], LogConfig],
+        now_ms: int,
+        failed: Callable[[LogDirectory, StorageError], object],
+        place_of: Callable[[str, int], bytes | None] = lambda topic, partition: None,
+    ) -> list[LogLoad]:
+        """The logs to open. `config_of` returns a topic's configuration.
+
+        `failed` is called for each directory whose disk fails, and takes it offline. `place_of` returns the id of the
+        directory that should have a partition's log, if that is known.
+        """
+        loads: list[LogLoad] = []
+        for directory in self.online:
+            try:
+                loads += _loads(directory, directory.partition_folders(), config_of, now_ms)
+            except StorageError as error:
+                failed(directory, error)
+        try:
+            for load, topic_id, mark in left_behind(loads, place_of):
+                load.directory.mark(load.folder, topic_id, mark)
+                loads.remove(load)
+        except StorageError as error:
+            failed(next(each for each in self.directories if each.path == error.directory), error)
+        for load in loads:
+            if load.directory.offline is None:
+                self._unloaded[load.topic, load.partition] = load.directory
+        return loads
+
+    def plan_return(
+        self,
+        directory: LogDirectory,
+        folders: Iterable[tuple[str, str, int]],
+        config_of: Callable[[str], LogConfig],
+        now_ms: int,
+    ) -> list[LogLoad]:
+        """The logs to open in a directory that works again. `folders` are its `partition_folders`."""
+        loads = _loads(directory, folders, config_of, now_ms)
+        for load in loads:
+            if (load.topic, load.partition) not in self._logs:  # else another directory may have a newer log
+                self._unloaded[load.topic, load.partition] = directory
+        return loads
+
+    def bring_back(self, failed: LogDirectory, returned: LogDirectory) -> None:
+        """Use a directory again. `returned` takes the place of the object that failed, and its logs are added."""
+        returned.cordoned = failed.cordoned
+        self.directories[self.directories.index(failed)] = returned
+        for key, place in self._preferred.items():
+            if place is failed:
+                self._preferred[key] = returned
+
+    def add(self, load: LogLoad, log: PartitionLog) -> None:
+        """`load.run()` returned `log`. Raises WrongDirectory if the partition is in two directories."""
+        key = (load.topic, load.partition)
+        if key in self._logs:
+            raise WrongDirectory(
+                f"{load.folder} is both in {self._places[key].path} and in {load.directory.path}: remove one of them"
+            )
+        self._keep(key, log, load.directory)
+        self._unloaded.pop(key, None)
+        if key in load.directory.cleaner_offsets:
+            self._cleaned[key] = load.directory.cleaner_offsets[key]
+        if log.recovery_point < load.directory.recovery_points.get(key, 0):
+            self._checkpoint_directory(load.directory)
+
+    def leave(self, load: LogLoad) -> None:
+        """Skip this load, and leave its folder as it is."""
+        if self._unloaded.get((load.topic, load.partition)) is load.directory:
+            del self._unloaded[load.topic, load.partition]
+
+    def find_wanted_again(
+        self, wanted: Callable[[str, int], bytes | None], directories: Sequence[LogDirectory]
+    ) -> list[tuple[LogDirectory, str, str]]:
+        """Find logs that were set aside and are `wanted` again, for `take_back`. Call it after all logs are added, in a
+        thread. `directories` are all of the broker's log directories.
+
+        Finds none while a directory is offline, because that may have the same log. Raises StorageError.
+        """
+        if any(directory.offline is not None for directory in directories):
+            return []
+        found: list[tuple[LogDirectory, str, str]] = []
+        known = set(self._logs)
+        for directory in directories:
+            names = wanted_again(directory, lambda *key: None if key in known else wanted(*key))
+            known.update(filter(None, map(partition_of, names)))
+            found += ((directory, name, folder) for folder, name in names.items())
+        return found
+
+    def take_back(
+        self, directory: LogDirectory, name: str, folder: str, config_of: Callable[[str], LogConfig], now_ms: int
+    ) -> LogLoad:
+        """Give a log its old name again, so that it can be opened. Raises StorageError."""
+        take_back(directory, name, folder)
+        topic, partition = partition_of(folder) or ("", -1)
+        return LogLoad(directory, folder, topic, partition, config_of(topic), now_ms)
+
+    def load_all(self, config_of: Callable[[str], LogConfig], now_ms: int) -> None:
+        """Open all logs now. If a disk fails, its directory goes offline."""
+        for load in self.plan_loading(config_of, now_ms, self.mark_offline):
+            if load.directory.offline is None:
+                try:
+                    self.add(load, load.run())
+                except StorageError as error:
+                    self.mark_offline(load.directory, error)
+
+    def unfinished_removals(self) -> list[Removal]:
+        """Folders that an interrupted deletion has left."""
+        return [Removal(directory.disk, folders=directory.deleted_folders()) for directory in self.online]
+
+    def _keep(self, key: TopicPartition, log: PartitionLog, directory: LogDirectory) -> None:
+        self._logs[key] = log
+        self._places[key] = directory
+        directory.logs += 1
+        log.on_rewind = lambda: self._rewound(key, log, directory)
+
+    # Single logs
+
+    def __len__(self) -> int:
+        return len(self._logs)
+
+    def __iter__(self) -> Iterator[PartitionLog]:
+        return iter(self._logs.values())
+
+    def get(self, topic: str, partition: int) -> PartitionLog | None:
+        return self._logs.get((topic, partition))
+
+    def directory_of(self, log: PartitionLog) -> LogDirectory:
+        return self._places[log.topic, log.partition]
+
+    def create(
+        self,
+        topic: str,
+        partition: int,
+        topic_id: bytes,
+        config: LogConfig,
+        now_ms: int,
+        *,
+        directory_id: bytes = ZERO_UUID,
+        is_new: bool = True,
+        with_room: Callable[[list[LogDirectory]], list[LogDirectory]] = list,
+    ) -> PartitionLog:
+        """Create an empty log: in the directory that was chosen for it (`prefer`), or else in that with `directory_id`,
+        or else in the one with the fewest logs among those that `with_room` selects.
+
+        `is_new` is False if there may be an older log. Then it may be in a directory that is offline. Raises
+        StorageError, and the directory in the error must go offline.
+        """
+        key = (topic, partition)
+        directory = self._choose(key, directory_id, with_room, is_new=is_new)
+        is_left = self._left.get(key) is directory
+        if is_left:
+            del self._left[key]
+        self._unloaded.pop(key, None)  # an earlier log of this name may have been moving here
+        directory.forget(key, lambda other: self._is_in(directory, other))
+        folder = f"{topic}-{partition}"
+        if directory.disk.scan(folder):
+            # The folder belongs to another owner and must not be written to, unless a log has just left it.
+            directory.mark(folder, topic_id_in(directory.disk, folder), DELETED if is_left else STRAY)
+        directory.disk.make_directory(folder)
+        # This is not synced: the first flush does that, and if an empty folder is lost, it is simply created again.
+        directory.disk.write_file(f"{folder}/{PARTITION_METADATA}", format_partition_metadata(topic_id), sync=False)
+        log = open_log(directory.disk, folder, topic, partition, config, clean=False, now_ms=now_ms)
+        log.topic_id = topic_id
+        log.sync_with_next_flush(f"{folder}/{PARTITION_METADATA}")
+        self._keep(key, log, directory)
+        self._preferred.pop(key, None)
+        return log
+
+    def prefer(self, topic: str, partition: int, directory: LogDirectory) -> None:
+        """Create the partition's log in this directory if this process ever has to create one."""
+        self._preferred.pop((topic, partition), None)
+        self._preferred[topic, partition] = directory
+        if len(self._preferred) > _MOST_PREFERRED:
+            del self._preferred[next(iter(self._preferred))]
+
+    def _choose(
+        self,
+        key: TopicPartition,
+        directory_id: bytes,
+        with_room: Callable[[list[LogDirectory]], list[LogDirectory]],
+        *,
+        is_new: bool,
+    ) -> LogDirectory:
+        online = self.online
+        if not online:
+            raise StorageError("log.dirs", "", OSError(0, "no log directory is online"))
+        offline = next((each for each in self.directories if each.offline is not None), None)
+        preferred = self._preferred.get(key)
+        if preferred in online and (is_new or offline is None):
+            return preferred
+        for directory in online:
+            if directory_id != ZERO_UUID and directory.directory_id == directory_id:
+                return directory
+        if not is_new and offline is not None:
+            raise StorageError("log.dirs", "", OSError(0, f"the log may be in {offline.path}, which is offline"))
+        open_ones = [directory for directory in online if not directory.cordoned] or online
+        return min(with_room(open_ones) if len(open_ones) > 1 else open_ones, key=lambda directory: directory.logs)
+
+    def cordon(self, listed: Iterable[str]) -> None:
+        """Keep new logs out of the directories with these paths, or out of all ("*")."""
+        paths = set(listed)
+        for directory in self.directories:
+            directory.cordoned = "*" in paths or directory.path in paths
+
+    def announce_move(self, log: PartitionLog, target: LogDirectory, recovery_point: int) -> Checkpoint:
+        """A complete copy of the log will soon get its name in `target`. Returns the checkpoints that must be written
+        there first.
+        """
+        key = (log.topic, log.partition)
+        target.rewinds += 1
+        target.expect(key, recovery_point, log.log_start_offset)
+        self._unloaded[key] = target
+        return Checkpoint(
+            [
+                (target, RECOVERY_POINTS, self._recovery_points(target), target.rewinds),
+                (target, LOG_START_OFFSETS, self._log_start_offsets(target), target.rewinds),
+            ]
+        )
+
+    def is_announced(self, log: PartitionLog, target: LogDirectory) -> bool:
+        """Whether those checkpoints are written, and still right."""
+        key = (log.topic, log.partition)
+        return target.is_expected(key) and target.log_start_offsets[key] == log.log_start_offset
+
+    def withdraw_move(self, log: PartitionLog, target: LogDirectory) -> None:
+        """The log stays where it is."""
+        key = (log.topic, log.partition)
+        if self._unloaded.get(key) is target:
+            del self._unloaded[key]
+
+    def moved(self, log: PartitionLog, target: LogDirectory) -> None:
+        """The log is in `target` now. It will be cleaned from its start again."""
+        key = (log.topic, log.partition)
+        source = self._places[key]
+        source.rewinds += 1
+        source.logs -= 1
+        source.expect(key, log.recovery_point, log.log_start_offset)
+        self._left[key] = source
+        self._unloaded.pop(key, None)
+        self._cleaned.pop(key, None)
+        self._keep(key, log, target)
+
+    def leave_old_folder(self, log: PartitionLog) -> Removal:
+        """After a crash the log would now be found where it has moved to. Returns the removal of its old folder.
+
+        Raises StorageError.
+        """
+        source = self._left.pop((log.topic, log.partition), None)
+        if source is None or source.offline is not None:
+            return Removal(log.disk)
+        source.rewinds += 1
+        folder = f"{log.topic}-{log.partition}"
+        marked = source.mark(folder, log.topic_id, DELETED, sync=False)
+        return Removal(source.disk, folders=[marked], is_durable=False)
+
+    def claim(self, log: PartitionLog, topic_id: bytes) -> None:
+        """Write this topic's id to a log without one. Raises StorageError."""
+        path = f"{log.directory}/{PARTITION_METADATA}"
+        log.disk.write_file(path, format_partition_metadata(topic_id), sync=False)
+        log.topic_id = topic_id
+        log.sync_with_next_flush(path)
+
+    def delete(self, log: PartitionLog) -> Removal:
+        """Delete a log. Its folder is renamed at once, and the returned object removes it. Raises StorageError."""
+        disk = self.directory_of(log).disk
+        return Removal(disk, folders=[self._drop(log, DELETED, sync=False)], is_durable=False)
+
+    def set_aside(self, log: PartitionLog) -> str:
+        """Set aside a log that was never deleted. Its folder stays, under the returned name.
+
+        Raises StorageError.
+        """
+        return self._drop(log, STRAY, sync=True)
+
+    def _drop(self, log: PartitionLog, mark: str, *, sync: bool) -> str:
+        key = (log.topic, log.partition)
+        directory = self._places.pop(key)
+        directory.rewinds += 1
+        directory.logs -= 1
+        self._cleaned.pop(key, None)
+        self._decided_starts.pop(key, None)
+        del self._logs[key]
+        log.abandon()
+        return directory.mark(log.directory, log.topic_id, mark, sync=sync)
+
+    def cleaned_offset(self, log: PartitionLog) -> int | None:
+        """The offset up to which the log was cleaned, or None if it never was."""
+        return self._cleaned.get((log.topic, log.partition))
+
+    def set_cleaned_offset(self, log: PartitionLog, offset: int) -> None:
+        """The log was cleaned up to `offset`, durably."""
+        self._cleaned[log.topic, log.partition] = offset
+
+    def decide_start(self, log: PartitionLog, offset: int) -> None:
+        """The log should start at `offset`. It may do so after `prepare_start_checkpoint`, when `is_start_durable`
+        returns True.
+        """
+        self._decided_starts[log.topic, log.partition] = offset
+
+    def is_start_durable(self, log: PartitionLog, offset: int) -> bool:
+        """Whether the log will start at `offset` or later even after a crash."""
+        return self.directory_of(log).is_written(LOG_START_OFFSETS, (log.topic, log.partition), offset)
+
+    # All logs
+
+    def mark_offline(self, directory: LogDirectory, reason: Exception | str) -> list[PartitionLog]:
+        """Stop using a directory. Returns its logs."""
+        directory.fail(reason)
+        directory.logs = 0
+        self._unloaded = {key: place for key, place in self._unloaded.items() if place is not directory}
+        self._left = {key: place for key, place in self._left.items() if place is not directory}
+        lost = [self._logs.pop(key) for key, place in self._places.items() if place is directory]
+        for log in lost:
+            self._cleaned.pop((log.topic, log.partition), None)
+            self._decided_starts.pop((log.topic, log.partition), None)
+            del self._places[log.topic, log.partition]
+            log.abandon()
+        return lost
+
+    def directory_of_error(self, error: StorageError) -> LogDirectory | None:
+        """The directory that failed."""
+        for directory in self.directories:
+            if directory.path == error.directory:
+                return directory
+        return None
+
+    def prepare_checkpoint(self, high_watermarks: Mapping[TopicPartition, int]) -> Checkpoint:
+        """The checkpoints of all recovery points, start offsets, and these high watermarks."""
+        checkpoint = Checkpoint()
+        for directory in self.online:
+            marks = self._still_unloaded(directory, directory.high_watermarks)
+            marks |= {key: high_watermarks[key] for key in self._logs_in(directory) if key in high_watermarks}
+            checkpoint.writes += (
+                (directory, RECOVERY_POINTS, self._recovery_points(directory), directory.rewinds),
+                (directory, LOG_START_OFFSETS, self._log_start_offsets(directory), directory.rewinds),
+                (directory, HIGH_WATERMARKS, marks, directory.rewinds),
+            )
+        return checkpoint
+
+    def prepare_start_checkpoint(self, logs: Iterable[PartitionLog]) -> Checkpoint:
+        """The checkpoints of start offsets in the directories of `logs`."""
+        directories = dict.fromkeys(map(self.directory_of, logs))
+        return Checkpoint(
+            [(each, LOG_START_OFFSETS, self._log_start_offsets(each), each.rewinds) for each in directories]
+        )
+
+    def prepare_cleaner_checkpoint(self, log: PartitionLog) -> Checkpoint:
+        """The checkpoint of cleaned offsets in the directory of `log`. One at a time."""
+        return Checkpoint(self._write_cleaner_offsets(self.directory_of(log)))
+
+    def _write_cleaner_offsets(self, directory: LogDirectory) -> list[Write]:
+        """Does nothing if there is no compacted log."""
+        offsets = self._still_unloaded(directory, directory.cleaner_offsets)
+        offsets |= {key: offset for key, offset in self._cleaned.items() if self._places[key] is directory}
+        return [(directory, CLEANER_OFFSETS, offsets, directory.rewinds)] if offsets else []
+
+    def _logs_in(self, directory: LogDirectory) -> dict[TopicPartition, PartitionLog]:
+        return {key: self._logs[key] for key, place in self._places.items() if place is directory}
+
+    def _is_in(self, directory: LogDirectory, key: TopicPartition) -> bool:
+        """Whether the directory has this log, opened or not."""
+        return directory in (self._places.get(key), self._unloaded.get(key), self._left.get(key))
+
+    def _rewound(self, key: TopicPartition, log: PartitionLog, directory: LogDirectory) -> None:
+        if key in self._cleaned:
+            self._cleaned[key] = min(self._cleaned[key], log.active.base_offset)
+        self._decided_starts.pop(key, None)
+        self._checkpoint_directory(directory)
+        directory.lower_high_watermark(key, log.log_end_offset)
+
+    def _checkpoint_directory(self, directory: LogDirectory) -> None:
+        """A log was rewound to before its checkpoint, and must not count as durable up to the old offset."""
+        directory.rewinds += 1
+        directory.write_offsets(RECOVERY_POINTS, self._recovery_points(directory))
+        directory.write_offsets(LOG_START_OFFSETS, self._log_start_offsets(directory))
+        for _, name, offsets, _ in self._write_cleaner_offsets(directory):
+            directory.write_offsets(name, offsets)
+
+    def _recovery_points(self, directory: LogDirectory) -> dict[TopicPartition, int]:
+        points = self._still_unloaded(directory, directory.recovery_points)
+        return points | {key: log.recovery_point for key, log in self._logs_in(directory).items()}
+
+    def _log_start_offsets(self, directory: LogDirectory) -> dict[TopicPartition, int]:
+        """This includes starts that the first segment's name shows, because earlier segments may come back after a
+        power cut.
+        """
+        starts = self._still_unloaded(directory, directory.log_start_offsets)
+        for key, log in self._logs_in(directory).items():
+            start = max(log.log_start_offset, self._decided_starts.get(key, 0))
+            if start:
+                starts[key] = start
+        return starts
+
+    def _still_unloaded(
+        self, directory: LogDirectory, offsets: Mapping[TopicPartition, int]
+    ) -> dict[TopicPartition, int]:
+        return {
+            key: offset
+            for key, offset in offsets.items()
+            if directory in (self._unloaded.get(key), self._left.get(key))
+        }
+
+    def release_idle(self) -> int:
+        """Close the files of segments that were not used since the last call. Returns their number."""
+        return sum(log.release_idle() for log in self._logs.values())
+
+    def expire_producers(self, now_ms: int, expiration_ms: int) -> int:
+        """Forget idle producers (`producer.id.expiration.ms`). Returns their number."""
+        return sum(log.producers.expire(now_ms, expiration_ms) for log in self._logs.values() if log.producers)
+
+    def close(self, broker_epoch: int, high_watermarks: Mapping[TopicPartition, int], now_ms: int) -> None:
+        """Make everything durable, mark the shutdown as clean, and unlock the directories. Call it in a thread."""
+        for directory in self.directories:
+            if directory.offline is None:
+                try:
+                    self._close_logs(directory, now_ms)
+                except StorageError as error:
+                    self.mark_offline(directory, error)
+        for failure in self.prepare_checkpoint(high_watermarks).run():
+            failed = self.directory_of_error(failure)
+            if failed is not None:
+                self.mark_offline(failed, failure)
+        for directory in self.directories:
+            directory.close(broker_epoch)
+        self._logs.clear()
+        self._places.clear()
+        self._cleaned.clear()
+        self._decided_starts.clear()
+
+    def _close_logs(self, directory: LogDirectory, now_ms: int) -> None:
+        flushes = [(log, log.prepare_close()) for log in self._logs_in(directory).values()]
+        wanted = [flush for _, flush in flushes if flush is not None]
+        at_once = len(wanted) > _SYNC_ALL_ABOVE
+        for flush in wanted:
+            if at_once:
+                flush.write_only()
+            else:
+                flush.run()
+        if at_once:
+            directory.disk.sync()
+        for log, last in flushes:
+            if last is not None:
+                log.complete_flush(last, now_ms)
+            log.release()
+
+
+def _loads(
+    directory: LogDirectory,
+    folders: Iterable[tuple[str, str, int]],
+    config_of: Callable[[str], LogConfig],
+    now_ms: int,
+) -> list[LogLoad]:
+    return [
+        LogLoad(directory, folder, topic, partition, config_of(topic), now_ms) for folder, topic, partition in folders
+    ]

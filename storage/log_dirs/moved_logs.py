@@ -1,0 +1,64 @@
+"""Chooses between two logs of one partition, found in two log directories at startup.
+
+A log that moves to another directory leaves a note in its old folder first:
+
+    a/orders-0/moving-to   names directory b, and is durable before there is a b/orders-0
+    b/orders-0             the log from now on
+
+If the broker stops before the old folder is deleted, the next start finds both. Then the log is in the directory that
+the note names. If only the old folder is there, it is the log, and the note is removed when the log is opened.
+
+There may also be two logs without a note: a replica was removed and added again while the disk with its first log was
+offline. Then the log is in the directory that the metadata names.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+from barnabas.protocol.types import ZERO_UUID, parse_uuid, uuid_text
+from barnabas.storage.disk.checkpoint import MOVING_TO
+from barnabas.storage.disk.folder_names import DELETED, STRAY
+from barnabas.storage.log_dirs.loading import LogLoad, topic_id_in
+
+
+def format_note(directory_id: bytes) -> bytes:
+    """The note's content."""
+    return f"directory.id={uuid_text(directory_id)}\n".encode()
+
+
+def _read_note(load: LogLoad) -> bytes:
+    """The directory to which the log was moving, or ZERO_UUID."""
+    data = load.directory.disk.read_file(f"{load.folder}/{MOVING_TO}")
+    _, _, text = (data or b"").decode("utf-8", "replace").strip().partition("=")
+    try:
+        return parse_uuid(text)
+    except ValueError:
+        return ZERO_UUID
+
+
+def left_behind(
+    loads: Iterable[LogLoad], place_of: Callable[[str, int], bytes | None]
+) -> list[tuple[LogLoad, bytes, str]]:
+    """The loads whose log is in another directory now, with the topic's id and the mark that their folders should get.
+
+    `place_of` returns the id of the directory that the metadata names. Raises StorageError.
+    """
+    by_partition: dict[tuple[str, int], list[LogLoad]] = {}
+    for load in loads:
+        by_partition.setdefault((load.topic, load.partition), []).append(load)
+    found: list[tuple[LogLoad, bytes, str]] = []
+    for (topic, partition), same in by_partition.items():
+        if len(same) > 1:
+            ids = {load.directory.directory_id: topic_id_in(load.directory.disk, load.folder) for load in same}
+            place = place_of(topic, partition)
+            for load in same:
+                here = load.directory.directory_id
+                own = ids[here]
+                if own == ZERO_UUID:
+                    continue
+                if ids.get(_read_note(load)) == own:
+                    found.append((load, own, DELETED))
+                elif place is not None and here != place and ids.get(place) == own:
+                    found.append((load, own, STRAY))
+    return found

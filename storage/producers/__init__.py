@@ -1,0 +1,1 @@
+"""What a log knows of its producers: sequence numbers, open transactions and their verification. Pure."""
