@@ -69,7 +69,6 @@ docs: $(VENV)/installed-dev
 
 messages: $(VENV)/installed-dev
 	$(BIN)/python -m barnabas.protocol.generate
-	$(BIN)/python -m barnabas.protocol.precompile
 
 clean:
 	rm -rf $(VENV) .barnabas build dist *.egg-info src/*.egg-info .mypy_cache .ruff_cache .hypothesis .import_linter_cache

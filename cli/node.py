@@ -17,7 +17,7 @@ from barnabas.cli.both_roles import run_both_roles
 from barnabas.cli.supervised import tell_supervisor, watch_supervisor
 from barnabas.controller.process import ControllerHandle, run_controller
 from barnabas.protocol import codec
-from barnabas.protocol.precompile import FIRST_MESSAGES
+from barnabas.protocol.first_messages import FIRST_MESSAGES
 from barnabas.server import logging
 from barnabas.server.environment import Environment
 from barnabas.server.process import NodeProcess, report, run_process

@@ -148,7 +148,7 @@ def _request(cluster: Cluster, wanted: Mapping[Place, OffsetSpec], read_committe
     return ListOffsetsRequest(
         replica_id=-1,
         isolation_level=int(read_committed),
-        topics=topics.values(),
+        topics=list(topics.values()),
         timeout_ms=int(cluster.request_timeout * 1000),
     )
 

@@ -15,35 +15,37 @@ them: an older broker sends no load, and an older controller never asks for it.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Any, ClassVar, Final
+from typing import ClassVar, Final
+
+import msgspec
 
 from barnabas.protocol.message import MAX_VERSION, FieldFacts, ResponseMessage, Struct
 from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse
+from barnabas.protocol.types import ZERO_UUID
 
 NOTHING_WANTED: Final = -1
 _ALL: Final = (0, MAX_VERSION)
 _FIRST_TAG: Final = 10_000
 
 
-class HeartbeatAnswer(BrokerHeartbeatResponse):
+class HeartbeatAnswer(BrokerHeartbeatResponse, kw_only=True):
     """See the module. `load_from` is the index of the first partition that the next heartbeat should have."""
 
-    __slots__ = ("load_from",)
+    load_from: int = NOTHING_WANTED
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         *BrokerHeartbeatResponse.FIELDS,
         ("load_from", "int32", _ALL, None, _ALL, _FIRST_TAG, NOTHING_WANTED, True, True),
     )
 
-    def __init__(self, *, load_from: int = NOTHING_WANTED, **fields: Any) -> None:
-        super().__init__(**fields)
-        self.load_from = load_from
 
-
-class Heartbeat(BrokerHeartbeatRequest):
+class Heartbeat(BrokerHeartbeatRequest, kw_only=True):
     """See the module. `load` is None if the controller did not ask for it. `written` is None from older brokers."""
 
-    __slots__ = ("load", "rooms", "written")
+    load: Heartbeat.LoadPart | None = None
+    written: list[Heartbeat.Written] | None = None
+    rooms: list[Heartbeat.Room] = msgspec.field(default_factory=list)
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         *BrokerHeartbeatRequest.FIELDS,
         ("load", "LoadPart", _ALL, _ALL, _ALL, _FIRST_TAG, None, True, True),
@@ -52,41 +54,41 @@ class Heartbeat(BrokerHeartbeatRequest):
     )
     ANSWER: ClassVar[type[ResponseMessage] | None] = HeartbeatAnswer
 
-    class PartitionLoad(Struct):
+    class PartitionLoad(Struct, kw_only=True):
         """The size of a partition's log in bytes, and how many bytes a second are written to it."""
 
-        __slots__ = ("partition_index", "rate", "size")
+        partition_index: int = 0
+        size: int = 0
+        rate: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", _ALL, None, None, -1, 0, False, True),
             ("size", "int64", _ALL, None, None, -1, 0, False, True),
             ("rate", "int64", _ALL, None, None, -1, 0, False, True),
         )
 
-        def __init__(self, *, partition_index: int = 0, size: int = 0, rate: int = 0) -> None:
-            self.partition_index = partition_index
-            self.size = size
-            self.rate = rate
-
-    class TopicLoad(Struct):
+    class TopicLoad(Struct, kw_only=True):
         """Partitions of one topic."""
 
-        __slots__ = ("partitions", "topic_id")
+        topic_id: bytes = ZERO_UUID
+        partitions: list[Heartbeat.PartitionLoad] = msgspec.field(default_factory=list)
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
-            ("topic_id", "uuid", _ALL, None, None, -1, bytes(16), False, True),
+            ("topic_id", "uuid", _ALL, None, None, -1, ZERO_UUID, False, True),
             ("partitions", "[]PartitionLoad", _ALL, None, None, -1, (), False, True),
         )
 
-        def __init__(self, *, topic_id: bytes = bytes(16), partitions: Iterable[Heartbeat.PartitionLoad] = ()) -> None:
-            self.topic_id = topic_id
-            self.partitions = list(partitions)
-
-    class LoadPart(Struct):
+    class LoadPart(Struct, kw_only=True):
         """One part of the load of a broker's partitions. `start` is the index of its first partition, out of `total`.
 
         `capacity`: the size in bytes of the disks that hold the broker's log directories.
         """
 
-        __slots__ = ("capacity", "start", "topics", "total")
+        start: int = 0
+        total: int = 0
+        capacity: int = 0
+        topics: list[Heartbeat.TopicLoad] = msgspec.field(default_factory=list)
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("start", "int32", _ALL, None, None, -1, 0, False, True),
             ("total", "int32", _ALL, None, None, -1, 0, False, True),
@@ -94,49 +96,24 @@ class Heartbeat(BrokerHeartbeatRequest):
             ("topics", "[]TopicLoad", _ALL, None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self, *, start: int = 0, total: int = 0, capacity: int = 0, topics: Iterable[Heartbeat.TopicLoad] = ()
-        ) -> None:
-            self.start = start
-            self.total = total
-            self.capacity = capacity
-            self.topics = list(topics)
-
-    class Room(Struct):
+    class Room(Struct, kw_only=True):
         """The bytes that more replicas may take in a log directory."""
 
-        __slots__ = ("directory_id", "size")
+        directory_id: bytes = ZERO_UUID
+        size: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
-            ("directory_id", "uuid", _ALL, None, None, -1, bytes(16), False, True),
+            ("directory_id", "uuid", _ALL, None, None, -1, ZERO_UUID, False, True),
             ("size", "int64", _ALL, None, None, -1, 0, False, True),
         )
 
-        def __init__(self, *, directory_id: bytes = bytes(16), size: int = 0) -> None:
-            self.directory_id = directory_id
-            self.size = size
-
-    class Written(Struct):
+    class Written(Struct, kw_only=True):
         """A partition that has records, although the metadata says that it is blank."""
 
-        __slots__ = ("partition_index", "topic_id")
+        topic_id: bytes = ZERO_UUID
+        partition_index: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
-            ("topic_id", "uuid", _ALL, None, None, -1, bytes(16), False, True),
+            ("topic_id", "uuid", _ALL, None, None, -1, ZERO_UUID, False, True),
             ("partition_index", "int32", _ALL, None, None, -1, 0, False, True),
         )
-
-        def __init__(self, *, topic_id: bytes = bytes(16), partition_index: int = 0) -> None:
-            self.topic_id = topic_id
-            self.partition_index = partition_index
-
-    def __init__(
-        self,
-        *,
-        load: LoadPart | None = None,
-        written: list[Written] | None = None,
-        rooms: Iterable[Room] = (),
-        **fields: Any,
-    ) -> None:
-        super().__init__(**fields)
-        self.written = written
-        self.rooms = list(rooms)
-        self.load = load

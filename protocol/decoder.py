@@ -9,13 +9,12 @@ from __future__ import annotations
 
 import struct
 
-from barnabas.protocol.message import Message
+from barnabas.protocol.message import Message, Struct
 from barnabas.protocol.source import (
     FIXED,
     SIZED,
     Compiled,
     Field,
-    Layout,
     Run,
     Source,
     is_flexible,
@@ -31,13 +30,7 @@ class Invalid(ValueError):
 
 def compile_decoder(message: type[Message], version: int) -> Compiled:
     """The decoder of `message` at `version`. Raises LocalProtocolError if it has no such version."""
-    decoder = _Decoder(message, version)
-    return decoder.source.find_compiled(message, decoder.write) or decoder.write().compile()
-
-
-def write_decoder(message: type[Message], version: int) -> Source:
-    """The source of `compile_decoder`."""
-    return _Decoder(message, version).write()
+    return _Decoder(message, version).write().compile()
 
 
 def skip_tags(buf: Buffer, p: int, end: int) -> int:
@@ -60,7 +53,6 @@ class _Decoder:
         self.version = version
         self.flexible = is_flexible(message, version)
         names = {
-            "new": object.__new__,
             "uvarint": decode_unsigned_varint,
             "skip_tags": skip_tags,
             "Invalid": Invalid,
@@ -71,9 +63,7 @@ class _Decoder:
 
     def write(self) -> Source:
         source = self.source
-        source.add(f"m = new({source.constant('C', self.message)})")
-        self.struct_body("m", layout(self.message.FIELDS, self.version, self.flexible))
-        self.flush()
+        self.struct("m", self.message)
         source.add("return m, p")
         return source
 
@@ -88,34 +78,23 @@ class _Decoder:
             self.source.add(f"{', '.join(targets)}{',' if len(targets) == 1 else ''} = {name}(buf, p)", places)
         self.source.add(f"p += {size}")
 
-    def struct_body(self, var: str, fields: Layout) -> None:
-        """Read a struct's fields into the object `var`."""
-        for field in (*fields.absent, *fields.tagged):
-            with self.source.at(f".{field.name}"):
-                self.default(f"{var}.{field.name}", field)
+    def struct(self, target: str, cls: type[Struct]) -> None:
+        """Read a struct into `target`. The fields that the bytes do not carry keep their defaults."""
+        source = self.source
+        fields = layout(cls.FIELDS, self.version, self.flexible)
+        arguments = []
         for field in fields.plain:
-            with self.source.at(f".{field.name}"):
-                self.value(f"{var}.{field.name}", field)
+            var = source.fresh("v")
+            arguments.append(f"{field.name}={var}")
+            with source.at(f".{field.name}"):
+                self.value(var, field)
+        count = source.fresh("t")
         if self.flexible:
-            self.tags(var, fields.tagged)
-
-    def default(self, target: str, field: Field) -> None:
-        """Set a field that the bytes do not carry."""
-        if field.default is None or field.type in FIXED or field.type in SIZED:
-            self.source.add(f"{target} = {field.default!r}")
-        elif field.element:
-            self.source.add(f"{target} = []")
-        else:
-            var = self.new_struct(target, field.type)
-            facts = struct_class(self.message, field.type).FIELDS
-            for inner in (field for group in layout(facts, self.version, self.flexible) for field in group):
-                self.default(f"{var}.{inner.name}", inner)
-
-    def new_struct(self, target: str, name: str) -> str:
-        """Put an empty struct into `target`. Returns the variable that holds it."""
-        var = self.source.fresh("s")
-        self.source.add(f"{target} = {var} = new({self.source.constant('C', struct_class(self.message, name))})")
-        return var
+            self.run.add("B", count)
+        self.flush()
+        source.add(f"{target} = {source.constant('C', cls)}({', '.join(arguments)})")
+        if self.flexible:
+            self.tags(target, count, fields.tagged)
 
     def value(self, target: str, field: Field) -> None:
         """Read a field, or an element of an array, into `target`."""
@@ -128,11 +107,7 @@ class _Decoder:
         elif field.nullable:
             self.nullable_struct(target, field)
         else:
-            self.struct(target, field.type)
-
-    def struct(self, target: str, name: str) -> None:
-        var = self.new_struct(target, name)
-        self.struct_body(var, layout(struct_class(self.message, name).FIELDS, self.version, self.flexible))
+            self.struct(target, struct_class(self.message, field.type))
 
     def nullable_struct(self, target: str, field: Field) -> None:
         """A byte before the struct marks null: a negative value, or a varint of 0 in a tagged field."""
@@ -148,8 +123,7 @@ class _Decoder:
         with self.source.block(condition):
             self.source.add(f"{target} = None")
         with self.source.block("else:"):
-            self.struct(target, field.type)
-            self.flush()
+            self.struct(target, struct_class(self.message, field.type))
 
     def length(self, field: Field, code: str) -> str:
         """Read a length. Returns the variable that holds it. For compact fields, its value is the length plus one."""
@@ -185,7 +159,7 @@ class _Decoder:
                     source.add("raise Invalid(f'string of {q - p} bytes')")
             with source.block("if q > end:"):
                 source.add("raise Invalid(f'{q - p} bytes announced, {end - p} left')")
-            read = {"string": "str(buf[p:q], 'utf-8')", "bytes": "bytes(buf[p:q])", "records": "buf[p:q]"}
+            read = {"string": "buf[p:q].tobytes().decode()", "bytes": "buf[p:q].tobytes()", "records": "buf[p:q]"}
             source.add(f"{target} = {read[field.type]}")
             source.add("p = q")
 
@@ -210,17 +184,16 @@ class _Decoder:
         source = self.source
         items, index, item = source.fresh("a"), source.fresh("i"), source.fresh("e")
         source.add(f"{target} = {items} = []")
-        with source.at(f"[{{{index}}}]"), source.block(f"for {index} in range({length}):"):
+        source.add(f"{index} = 0")  # most arrays have one element, for which making a range costs the most
+        with source.at(f"[{{{index}}}]"), source.block(f"while {index} < {length}:"):
             self.value(item, element)
             self.flush()
             source.add(f"{items}.append({item})")
+            source.add(f"{index} += 1")
 
-    def tags(self, var: str, tagged: list[Field]) -> None:
-        """The section of tagged fields at a flexible struct's end."""
+    def tags(self, var: str, count: str, tagged: list[Field]) -> None:
+        """The tagged fields at the end of the flexible struct `var`. `count` holds their first byte."""
         source = self.source
-        count = source.fresh("t")
-        self.run.add("B", count)
-        self.flush()
         with source.block(f"if {count}:"):
             if not tagged:
                 source.add("p = skip_tags(buf, p - 1, end)")

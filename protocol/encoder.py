@@ -27,13 +27,7 @@ from barnabas.protocol.types import MAX_STRING_BYTES, encode_unsigned_varint
 
 def compile_encoder(message: type[Message], version: int) -> Compiled:
     """The encoder of `message` at `version`. Raises LocalProtocolError if it has no such version."""
-    encoder = _Encoder(message, version)
-    return encoder.source.find_compiled(message, encoder.write) or encoder.write().compile()
-
-
-def write_encoder(message: type[Message], version: int) -> Source:
-    """The source of `compile_encoder`."""
-    return _Encoder(message, version).write()
+    return _Encoder(message, version).write().compile()
 
 
 class _Encoder:
@@ -58,8 +52,12 @@ class _Encoder:
 
     def flush(self) -> None:
         """Write the pending run."""
-        if self.run.formats:
-            name, _, values, places = self.run.take()
+        if not self.run.formats:
+            return
+        name, _, values, places = self.run.take()
+        if name == "pack_x":
+            self.source.add(f"{self.out}.append(0)", places)
+        else:
             self.source.add(f"{self.out} += {name}({', '.join(values)})", places)
 
     def struct_body(self, var: str, fields: Layout) -> None:

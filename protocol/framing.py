@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import struct
 
+import msgspec
+
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.codec import encode_into
 from barnabas.protocol.decoder import skip_tags
@@ -23,29 +25,13 @@ _INT32 = struct.Struct(">i")
 MAX_FRAME_BYTES = 0x7FFFFFFF
 
 
-class RequestHeader:
+class RequestHeader(msgspec.Struct, gc=False):
     """The header before a request. `api_key` is always in `API_VERSIONS`, but `api_version` can be anything."""
 
-    __slots__ = ("api_key", "api_version", "client_id", "correlation_id")
-
-    def __init__(self, api_key: int, api_version: int, correlation_id: int, client_id: str | None) -> None:
-        self.api_key = api_key
-        self.api_version = api_version
-        self.correlation_id = correlation_id
-        self.client_id = client_id
-
-    def __eq__(self, other: object) -> bool:
-        if not isinstance(other, RequestHeader):
-            return NotImplemented
-        return all(getattr(self, name) == getattr(other, name) for name in self.__slots__)
-
-    __hash__ = None  # type: ignore[assignment]
-
-    def __repr__(self) -> str:
-        return (
-            f"RequestHeader(api_key={self.api_key}, api_version={self.api_version}, "
-            f"correlation_id={self.correlation_id}, client_id={self.client_id!r})"
-        )
+    api_key: int
+    api_version: int
+    correlation_id: int
+    client_id: str | None
 
     def __str__(self) -> str:
         return f"{ApiKey(self.api_key).name} v{self.api_version} #{self.correlation_id} from {self.client_id!r}"

@@ -36,8 +36,7 @@ PYTHON_TYPES = {
     "uuid": "bytes",
     "records": "memoryview",
 }
-LINE_LENGTH = 120
-OTHERS = {"__init__.py", "first_codecs.py"}
+OTHERS = {"__init__.py"}
 """The files in `messages/` that this generator does not write."""
 BASES = {"request": "RequestMessage", "response": "ResponseMessage"}
 HEAD = '''"""{title}. Written by barnabas.protocol.generate: do not edit."""
@@ -129,13 +128,13 @@ def message_module(title: str, messages: list[MessageSchema]) -> str:
     """One module with the classes of `messages`."""
     body = "".join(_message_class(message) for message in messages)
     imports = []
-    if "Iterable[" in body:
-        imports.append("from collections.abc import Iterable\n")
-    imports.append("from typing import ClassVar\n\n")
+    imports.append(f"from typing import {'TYPE_CHECKING, ' if 'TYPE_CHECKING' in body else ''}ClassVar\n\n")
+    if "msgspec." in body:
+        imports.append("import msgspec\n\n")
     if "ApiKey." in body:
         imports.append("from barnabas.protocol.api_keys import ApiKey\n")
     bases = {BASES.get(message.kind, "Message") for message in messages}
-    bases |= {"Struct"} if "(Struct)" in body else set()
+    bases |= {"Struct"} if "(Struct," in body else set()
     imports.append(f"from barnabas.protocol.message import {', '.join(sorted({*bases, 'FieldFacts'}))}\n")
     names = [name for name in ("ZERO_UUID", "Part") if name in body]
     if names:
@@ -152,8 +151,9 @@ def _message_class(message: MessageSchema) -> str:
         text = f"version {first}" if first == last else f"versions {first} to {last}"
         text += ", never flexible" if flexible is None else f", flexible from {flexible}"
     lines = [
-        f'\n\nclass {message.name}({BASES.get(message.kind, "Message")}):\n    """{message.name}: {text}."""\n\n',
-        *_body(message.fields, "    "),
+        f"\n\nclass {message.name}({BASES.get(message.kind, 'Message')}, kw_only=True):\n",
+        f'    """{message.name}: {text}."""\n\n',
+        *_body(message.name, message.fields, "    "),
         f'    NAME: ClassVar[str] = "{message.name}"\n',
         f"    VERSIONS: ClassVar[tuple[int, int]] = {message.versions}\n",
         f"    FLEXIBLE_FROM: ClassVar[int | None] = {flexible}\n",
@@ -162,40 +162,28 @@ def _message_class(message: MessageSchema) -> str:
         key = snake_case(message.api_name).upper()
         lines.append(f"    API_KEY: ClassVar[ApiKey] = ApiKey.{key}\n")
     for struct in message.structs:
-        lines.append(f'\n    class {struct.name}(Struct):\n        """A struct of {message.name}."""\n\n')
-        lines += _body(struct.fields, "        ")
-        lines += _constructor(message.name, struct.fields, "        ")
-    lines += _constructor(message.name, message.fields, "    ")
+        lines.append(f"\n    class {struct.name}(Struct, kw_only=True):\n")
+        lines.append(f'        """A struct of {message.name}."""\n\n')
+        lines += _body(message.name, struct.fields, "        ")
     return "".join(lines)
 
 
-def _body(fields: tuple[FieldFacts, ...], indent: str) -> Iterator[str]:
-    slots = f"{indent}__slots__ = {_literal(tuple(field[0] for field in fields))}\n"
-    if len(slots) > LINE_LENGTH + 1:
-        names = "".join(f'{indent}    "{field[0]}",\n' for field in fields)
-        slots = f"{indent}__slots__ = (\n{names}{indent})\n"
-    yield slots
-    rows = "".join(f"{indent}    {_literal(field)},\n" for field in fields)
-    if rows:
-        yield f"{indent}FIELDS: ClassVar[tuple[FieldFacts, ...]] = (\n{rows}{indent})\n"
-
-
-def _constructor(owner: str, fields: tuple[FieldFacts, ...], indent: str) -> Iterator[str]:
+def _body(owner: str, fields: tuple[FieldFacts, ...], indent: str) -> Iterator[str]:
     if not fields:
         return
-    yield f"\n{indent}def __init__(\n{indent}    self,\n{indent}    *,\n"
     for field in fields:
-        yield f"{indent}    {field[0]}: {_parameter(owner, field)},\n"
-    yield f"{indent}) -> None:\n"
-    for field in fields:
-        line = f"{indent}    self.{field[0]}: {_attribute_type(owner, field)} ="
-        value = _initial(owner, field)
-        if field[1] != "records" and len(line) + len(value) >= LINE_LENGTH:
-            value = f"(\n{indent}        {value}\n{indent}    )"
-        yield f"{line} {value}\n"
+        yield f"{indent}{field[0]}: {_type(owner, field)} = {_default(owner, field)}\n"
+    if any(field[1] == "records" for field in fields):
+        yield f"\n{indent}if TYPE_CHECKING:  # decoded records are a memoryview, but any part can be sent\n\n"
+        yield f"{indent}    def __init__(\n{indent}        self,\n{indent}        *,\n"
+        for field in fields:
+            yield f"{indent}        {field[0]}: {_type(owner, field).replace('memoryview', 'Part')} = ...,\n"
+        yield f"{indent}    ) -> None: ...\n"
+    rows = "".join(f"{indent}    {_literal(field)},\n" for field in fields)
+    yield f"\n{indent}FIELDS: ClassVar[tuple[FieldFacts, ...]] = (\n{rows}{indent})\n"
 
 
-def _attribute_type(owner: str, field: FieldFacts) -> str:
+def _type(owner: str, field: FieldFacts) -> str:
     _, type_name, _, nullable, _, _, _, _, _ = field
     inner = element_type(type_name)
     kind = PYTHON_TYPES.get(inner) or f"{owner}.{inner}"
@@ -204,34 +192,15 @@ def _attribute_type(owner: str, field: FieldFacts) -> str:
     return f"{kind} | None" if nullable else kind
 
 
-def _parameter(owner: str, field: FieldFacts) -> str:
-    """The type of the constructor's parameter and its default."""
+def _default(owner: str, field: FieldFacts) -> str:
     _, type_name, _, nullable, _, _, default, _, _ = field
-    inner = element_type(type_name)
     if type_name == "records":
-        return "Part | None = None" if nullable else 'Part = b""'
-    kind = PYTHON_TYPES.get(inner) or f"{owner}.{inner}"
-    if type_name.startswith("[]"):
-        return f"Iterable[{kind}]{' | None' if nullable else ''} = {default!r}"
-    if inner in SCALAR_TYPES:
-        return f"{kind}{' | None' if nullable else ''} = {_literal(default)}"
-    if default is None or not nullable:
-        return f"{kind} | None = None"
-    return f"{kind} | tuple[()] | None = ()"
-
-
-def _initial(owner: str, field: FieldFacts) -> str:
-    """The assignments of the constructor."""
-    name, type_name, _, nullable, _, _, default, _, _ = field
-    if type_name == "records":
-        return f"{name}  # type: ignore[assignment]  # decoded it is a memoryview; any part can be sent"
-    if type_name.startswith("[]"):
-        return f"None if {name} is None else list({name})" if nullable else f"list({name})"
+        return "None" if nullable else 'memoryview(b"")'
     if type_name in SCALAR_TYPES or default is None:
-        return name
-    if nullable:
-        return f"{owner}.{type_name}() if isinstance({name}, tuple) else {name}"
-    return f"{owner}.{type_name}() if {name} is None else {name}"
+        return _literal(default)
+    if type_name.startswith("[]"):
+        return "[]"  # msgspec gives each object a list of its own
+    return f"msgspec.field(default_factory=lambda: {owner}.{type_name}())"
 
 
 def _literal(value: Any) -> str:

@@ -7,8 +7,9 @@ leave them out.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Any, ClassVar, Final
+from typing import ClassVar, Final
+
+import msgspec
 
 from barnabas.protocol.message import MAX_VERSION, FieldFacts, ResponseMessage, Struct
 from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest, DescribeLogDirsResponse
@@ -17,12 +18,16 @@ _FLEXIBLE: Final = (2, MAX_VERSION)
 _FIRST_TAG: Final = 10_000
 
 
-class LogDirsAnswer(DescribeLogDirsResponse):
+class LogDirsAnswer(DescribeLogDirsResponse, kw_only=True):
     """See the module. `now_ms` is the broker's clock when it answered, -1 if it did not say. `rooms` has a
     number of bytes for each of `results`, or none.
     """
 
-    __slots__ = ("almost_full", "now_ms", "rooms", "set_aside")
+    now_ms: int = -1
+    set_aside: list[LogDirsAnswer.SetAsideLog] = msgspec.field(default_factory=list)
+    almost_full: list[str] = msgspec.field(default_factory=list)
+    rooms: list[int] = msgspec.field(default_factory=list)
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         *DescribeLogDirsResponse.FIELDS,
         ("now_ms", "int64", _FLEXIBLE, None, _FLEXIBLE, _FIRST_TAG, -1, True, True),
@@ -31,39 +36,21 @@ class LogDirsAnswer(DescribeLogDirsResponse):
         ("rooms", "[]int64", _FLEXIBLE, None, _FLEXIBLE, _FIRST_TAG + 3, (), True, True),
     )
 
-    class SetAsideLog(Struct):
+    class SetAsideLog(Struct, kw_only=True):
         """A folder in a log directory that no replica uses, and its size in bytes."""
 
-        __slots__ = ("folder", "log_dir", "size")
+        log_dir: str = ""
+        folder: str = ""
+        size: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("log_dir", "string", (0, MAX_VERSION), None, None, -1, "", False, True),
             ("folder", "string", (0, MAX_VERSION), None, None, -1, "", False, True),
             ("size", "int64", (0, MAX_VERSION), None, None, -1, 0, False, True),
         )
 
-        def __init__(self, *, log_dir: str = "", folder: str = "", size: int = 0) -> None:
-            self.log_dir = log_dir
-            self.folder = folder
-            self.size = size
-
-    def __init__(
-        self,
-        *,
-        now_ms: int = -1,
-        set_aside: Iterable[SetAsideLog] = (),
-        almost_full: Iterable[str] = (),
-        rooms: Iterable[int] = (),
-        **fields: Any,
-    ) -> None:
-        super().__init__(**fields)
-        self.now_ms = now_ms
-        self.set_aside = list(set_aside)
-        self.almost_full = list(almost_full)
-        self.rooms = list(rooms)
-
 
 class LogDirsQuestion(DescribeLogDirsRequest):
     """The request, for callers that want the response with these additions."""
 
-    __slots__ = ()
     ANSWER: ClassVar[type[ResponseMessage] | None] = LogDirsAnswer

@@ -1,12 +1,15 @@
 """The bases of the generated message classes.
 
-A message class is plain and slotted: its attributes are the fields of all versions of the message, and `FIELDS` holds
-the facts from which `codec` compiles a function for each version.
+A message class is a `msgspec.Struct`: its attributes are the fields of all versions of the message, and `FIELDS` holds
+the facts from which `codec` compiles a function for each version. An array is a list. A message keeps the list that it
+is given, so pass a copy if either of them changes later.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, ClassVar
+
+import msgspec
 
 if TYPE_CHECKING:
     from barnabas.protocol.api_keys import ApiKey
@@ -27,18 +30,13 @@ FieldFacts = tuple[
 ]
 
 
-class Struct:
-    """Fields in the order of the schema. Structs of the same class with equal fields are equal. Not hashable."""
+class Struct(msgspec.Struct, gc=False):
+    """Fields in the order of the schema. Structs of the same class with equal fields are equal. Not hashable.
 
-    __slots__ = ()
+    A message is a tree and cannot be part of a cycle, so the garbage collector does not track it.
+    """
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = ()
-
-    def __eq__(self, other: object) -> bool:
-        if type(other) is not type(self):
-            return NotImplemented
-        return all(getattr(self, field[0]) == getattr(other, field[0]) for field in self.FIELDS)
-
-    __hash__ = None  # type: ignore[assignment]
 
     def __repr__(self) -> str:
         fields = ", ".join(f"{field[0]}={_short(field[0], getattr(self, field[0]))}" for field in self.FIELDS)
@@ -48,7 +46,6 @@ class Struct:
 class Message(Struct):
     """A whole message. `VERSIONS` is the first and last valid version, (0, -1) if Kafka dropped them all."""
 
-    __slots__ = ()
     NAME: ClassVar[str]
     VERSIONS: ClassVar[tuple[int, int]]
     FLEXIBLE_FROM: ClassVar[int | None]
@@ -57,7 +54,6 @@ class Message(Struct):
 class RequestMessage(Message):
     """The body of a request."""
 
-    __slots__ = ()
     API_KEY: ClassVar[ApiKey]
     ANSWER: ClassVar[type[ResponseMessage] | None] = None
     """The class of the response, if it is not the one of the same API."""
@@ -66,7 +62,6 @@ class RequestMessage(Message):
 class ResponseMessage(Message):
     """The body of a response."""
 
-    __slots__ = ()
     API_KEY: ClassVar[ApiKey]
 
 

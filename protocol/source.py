@@ -11,12 +11,11 @@ import struct
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cache
-from types import FunctionType, TracebackType
+from types import TracebackType
 from typing import Any, NamedTuple
 
 from barnabas.protocol.errors import LocalProtocolError
 from barnabas.protocol.message import FieldFacts, Message, Struct
-from barnabas.protocol.messages.first_codecs import FIRST_CODECS
 
 FIXED = {
     "bool": "?",
@@ -30,8 +29,6 @@ FIXED = {
     "uuid": "16s",
 }
 """The struct format of each type of fixed width."""
-_METHODS = ("unpack_from", "pack")
-"""The `struct.Struct` methods that the functions call. `Run.take` appends the formats to these names."""
 SIZED = frozenset({"string", "bytes", "records"})
 """The types that are a length and that many bytes."""
 
@@ -161,45 +158,28 @@ class Source:
         """The function, which is named `run`."""
         return "\n".join(self._lines)
 
-    def find_compiled(self, message: type[Message], write: Callable[[], Source]) -> Compiled | None:
-        """The function if it is in `first_codecs`. Then its source need not be written, except to explain an error."""
-        found = FIRST_CODECS.get(self.title)
-        if found is None:
-            return None
-        code, structs = found
-        for name in code.co_names:
-            method = next((method for method in _METHODS if name.startswith(f"{method}_")), None)
-            if name in structs:
-                self.names[name] = struct_class(message, structs[name]) if structs[name] else message
-            elif method is not None and name not in self.names:
-                formats = name.removeprefix(f"{method}_").replace("t", "?").split("_")
-                self.names[name] = getattr(_packer(">" + "".join(formats)), method)
-        return Compiled(FunctionType(code, self.names), cache(lambda: tuple(write().places)))
-
     def compile(self) -> Compiled:
         """The function."""
         exec(compile(self.text, f"<{self.title}>", "exec"), self.names)
-        places = tuple(self.places)  # all that is kept of the source
-        return Compiled(self.names["run"], lambda: places)
+        return Compiled(self.names["run"], tuple(self.places))
 
 
 class Compiled(NamedTuple):
     """A compiled function, and a map from each of its lines to the field that it handles."""
 
     run: Callable[..., Any]
-    find_places: Callable[[], Sequence[tuple[Place, ...]]]
+    places: Sequence[tuple[Place, ...]]
 
     def where(self, error: BaseException, size: int | None = None) -> tuple[int, str]:
         """Offset and path at which `error` occurred, given the size of the data that was read."""
         trace: TracebackType | None = error.__traceback__
         while trace is not None and trace.tb_frame.f_code is not self.run.__code__:
             trace = trace.tb_next
-        every = self.find_places()
         if trace is None:
-            return 0, every[0][0].path
+            return 0, self.places[0][0].path
         variables = trace.tb_frame.f_locals
         offset: int = variables.get("p", 0)
-        places = every[trace.tb_lineno - self.run.__code__.co_firstlineno]
+        places = self.places[trace.tb_lineno - 1]
         place = next((place for place in places if size is not None and offset + place.end > size), places[0])
         return offset, place.path.format_map(variables)
 

@@ -137,7 +137,7 @@ class GroupLags:
             topic.partitions.append(
                 ListOffsetsRequest.ListOffsetsPartition(partition_index=partition, timestamp=_LATEST)
             )
-        request = ListOffsetsRequest(replica_id=_CONSUMER, topics=topics.values())
+        request = ListOffsetsRequest(replica_id=_CONSUMER, topics=list(topics.values()))
         try:
             response = cast(ListOffsetsResponse, await self._peers.request(leader, request))
         except PeerUnavailable as error:

@@ -100,7 +100,7 @@ class AlterPartitionSender:
                 )
             )
         return AlterPartitionRequest(
-            broker_id=self._broker_id, broker_epoch=self._broker_epoch(), topics=topics.values()
+            broker_id=self._broker_id, broker_epoch=self._broker_epoch(), topics=list(topics.values())
         )
 
     def _tell(self, changes: list[IsrChange], response: AlterPartitionResponse) -> None:

@@ -290,7 +290,7 @@ class RestoredMetadata:
                 )
             )
         request = AlterPartitionRequest(
-            broker_id=self._broker_id, broker_epoch=self._broker_epoch(), topics=topics.values()
+            broker_id=self._broker_id, broker_epoch=self._broker_epoch(), topics=list(topics.values())
         )
         try:
             response = cast(AlterPartitionResponse, await self._channel.send(request, _ALTER_PARTITION_VERSION))
@@ -344,7 +344,7 @@ class RestoredMetadata:
                     partition_index=partition.index, current_leader_epoch=leader_epoch, timestamp=_LATEST
                 )
             )
-        request = ListOffsetsRequest(replica_id=_ANY_REPLICA, topics=topics.values())
+        request = ListOffsetsRequest(replica_id=_ANY_REPLICA, topics=list(topics.values()))
         response = cast(ListOffsetsResponse, await self._peers.request(broker_id, request))
         keys = {(partition.topic, partition.index): partition.key for partition in partitions}
         return {

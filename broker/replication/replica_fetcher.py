@@ -24,7 +24,7 @@ A fetch waits at the leader for data. If more partitions are added meanwhile, fo
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from dataclasses import dataclass
 from heapq import heappop, heappush
 from typing import Final
@@ -304,7 +304,7 @@ class ReplicaFetcher:
             self._session_epoch = next_epoch(self._session_epoch)
         return request
 
-    def _topics_of(self, wanted: list[FetchedPartition]) -> Iterator[FetchRequest.FetchTopic]:
+    def _topics_of(self, wanted: list[FetchedPartition]) -> list[FetchRequest.FetchTopic]:
         by_topic: dict[bytes, list[FetchRequest.FetchPartition]] = {}
         for partition in wanted:
             partition.sent = (partition.leader_epoch, partition.offset)
@@ -320,17 +320,17 @@ class ReplicaFetcher:
                     partition_max_bytes=self._limits.partition_max_bytes,
                 )
             )
-        return (FetchRequest.FetchTopic(topic_id=topic_id, partitions=found) for topic_id, found in by_topic.items())
+        return [FetchRequest.FetchTopic(topic_id=topic_id, partitions=found) for topic_id, found in by_topic.items()]
 
-    def _forgotten_topics(self) -> Iterator[FetchRequest.ForgottenTopic]:
+    def _forgotten_topics(self) -> list[FetchRequest.ForgottenTopic]:
         by_topic: dict[bytes, list[int]] = {}
         for topic_id, index in self._forgotten:
             if (topic_id, index) not in self._partitions or not self._partitions[topic_id, index].in_session:
                 by_topic.setdefault(topic_id, []).append(index)
         self._forgotten.clear()
-        return (
+        return [
             FetchRequest.ForgottenTopic(topic_id=topic_id, partitions=found) for topic_id, found in by_topic.items()
-        )
+        ]
 
     # Answers
 

@@ -88,7 +88,7 @@ async def elect_leaders(
 
 async def list_config_resources(cluster: Cluster, kinds: Iterable[int]) -> list[tuple[int, str]]:
     """The kind and name of each resource that has a configuration: of these kinds, or of all (KIP-1142)."""
-    message = ListConfigResourcesRequest(resource_types=kinds)
+    message = ListConfigResourcesRequest(resource_types=list(kinds))
     response = await cluster.ask(message, ListConfigResourcesResponse)
     check(response.error_code, "the resources with a configuration")
     return [(r.resource_type, r.resource_name) for r in response.config_resources]

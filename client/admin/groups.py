@@ -32,7 +32,7 @@ _CONSUMERS: Final = ("consumer", "")
 
 async def list_groups(cluster: Cluster, *, states: Iterable[str] = (), types: Iterable[str] = ()) -> list[GroupListing]:
     """All groups by name, gathered from all brokers. Empty filters match everything."""
-    message = ListGroupsRequest(states_filter=states, types_filter=types)
+    message = ListGroupsRequest(states_filter=list(states), types_filter=list(types))
     found: dict[str, GroupListing] = {}
     for response in (await ask_every_broker(cluster, message, ListGroupsResponse, "the groups")).values():
         for group in response.groups:
@@ -165,7 +165,7 @@ async def delete_group_offsets(
     for topic, number in sorted(set(places)):
         entry = topics.setdefault(topic, new.OffsetDeleteRequestTopic(name=topic))
         entry.partitions.append(new.OffsetDeleteRequestPartition(partition_index=number))
-    message = new(group_id=group, topics=topics.values())
+    message = new(group_id=group, topics=list(topics.values()))
     coordinator = _coordinator(cluster, group)
     response = await coordinator.ask(message, OffsetDeleteResponse, lambda r: r.error_code)
     check(response.error_code, f"group {group}")

@@ -29,7 +29,8 @@ async def alter_reassignments(
     new = AlterPartitionReassignmentsRequest
     topics: dict[str, list[AlterPartitionReassignmentsRequest.ReassignablePartition]] = {}
     for (topic, index), replicas in targets.items():
-        topics.setdefault(topic, []).append(new.ReassignablePartition(partition_index=index, replicas=replicas))
+        wanted = None if replicas is None else list(replicas)
+        topics.setdefault(topic, []).append(new.ReassignablePartition(partition_index=index, replicas=wanted))
     message = new(
         timeout_ms=timeout_ms,
         allow_replication_factor_change=allow_replication_factor_change,

@@ -47,7 +47,7 @@ async def create_topics(
                 num_partitions=-1 if topic.assignments else topic.partitions,
                 replication_factor=-1 if topic.assignments else topic.replication_factor,
                 assignments=[
-                    new.CreatableReplicaAssignment(partition_index=index, broker_ids=brokers)
+                    new.CreatableReplicaAssignment(partition_index=index, broker_ids=list(brokers))
                     for index, brokers in enumerate(topic.assignments)
                 ],
                 configs=[new.CreatableTopicConfig(name=n, value=v) for n, v in topic.configs.items()],
@@ -87,7 +87,7 @@ async def create_partitions(
             new.CreatePartitionsTopic(
                 name=name,
                 count=total,
-                assignments=[new.CreatePartitionsAssignment(broker_ids=ids) for ids in placed[name]]
+                assignments=[new.CreatePartitionsAssignment(broker_ids=list(ids)) for ids in placed[name]]
                 if name in placed
                 else None,
             )

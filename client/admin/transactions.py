@@ -45,7 +45,7 @@ async def list_transactions(
     wanted = list(states)
     message = ListTransactionsRequest(
         state_filters=wanted,
-        producer_id_filters=producer_ids,
+        producer_id_filters=list(producer_ids),
         duration_filter=longer_than_ms,
         transactional_id_pattern=pattern,
     )
@@ -143,7 +143,7 @@ async def _ask_leader(
     topics: dict[str, DescribeProducersRequest.TopicRequest] = {}
     for topic, number in places:
         topics.setdefault(topic, DescribeProducersRequest.TopicRequest(name=topic)).partition_indexes.append(number)
-    message = DescribeProducersRequest(topics=topics.values())
+    message = DescribeProducersRequest(topics=list(topics.values()))
     try:
         response = await cluster.request(await cluster.to(leader), message, DescribeProducersResponse)
     except ConnectionLost as error:

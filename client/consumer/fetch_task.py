@@ -159,7 +159,7 @@ class FetchTask:
             isolation_level=int(self._config.read_committed),
             session_id=plan.session_id,
             session_epoch=plan.session_epoch,
-            topics=topics.values(),
+            topics=list(topics.values()),
             forgotten_topics_data=[
                 FetchRequest.ForgottenTopic(topic=name, topic_id=topic_id, partitions=numbers)
                 for (name, topic_id), numbers in forgotten.items()

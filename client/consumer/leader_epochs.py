@@ -49,7 +49,7 @@ async def ask_where_epochs_end(
         served = connection.versions_of(ApiKey.OFFSET_FOR_LEADER_EPOCH)
         if served is None or served[1] < _FOR_CLIENTS:
             return dict.fromkeys(wanted, _CANNOT_TELL)
-        message = new(replica_id=-1, topics=topics.values())
+        message = new(replica_id=-1, topics=list(topics.values()))
         response = await cluster.request(connection, message, OffsetForLeaderEpochResponse)
     except ConnectionLost as error:
         return {place: TimedOut(f"{leader}: {error}") for place in wanted}

@@ -182,7 +182,7 @@ class Sender:
             transactional_id=None if self._transactions is None else self._transactions.transactional_id,
             acks=self._acks,
             timeout_ms=int(self._cluster.request_timeout * 1000),
-            topic_data=topics.values(),
+            topic_data=list(topics.values()),
         )
 
     # -- outcomes ------------------------------------------------------------------------------------------------

@@ -197,7 +197,7 @@ class Transactions:
             v3_and_below_transactional_id=self.transactional_id,
             v3_and_below_producer_id=self._producer[0],
             v3_and_below_producer_epoch=self._producer[1],
-            v3_and_below_topics=topics.values(),
+            v3_and_below_topics=list(topics.values()),
         )
         response = await self._coordinator.ask(
             message, AddPartitionsToTxnResponse, _add_partitions_error, version=_ADD_PARTITIONS

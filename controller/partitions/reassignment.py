@@ -145,10 +145,10 @@ def handle_list_partition_reassignments(
         ongoing.partitions.append(
             _Ongoing(
                 partition_index=partition.index,
-                replicas=partition.replicas,
-                adding_replicas=arriving_replicas(partition),
-                removing_replicas=partition.removing_replicas,
+                replicas=list(partition.replicas),
+                adding_replicas=list(arriving_replicas(partition)),
+                removing_replicas=list(partition.removing_replicas),
             )
         )
-    response = ListPartitionReassignmentsResponse(error_message=None, topics=by_topic.values())
+    response = ListPartitionReassignmentsResponse(error_message=None, topics=list(by_topic.values()))
     return Result([], response, is_committed=True)

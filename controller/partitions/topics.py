@@ -88,7 +88,7 @@ def _create(state: ControllerState, wanted: _Wanted) -> tuple[_Created, list[Met
         error_message=None,
         num_partitions=len(partitions),
         replication_factor=len(partitions[0]),
-        configs=_described(state, configs),
+        configs=list(_described(state, configs)),
     )
     return created, records
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
@@ -10,10 +9,12 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import Part, ZERO_UUID
 
 
-class AlterShareGroupOffsetsRequest(RequestMessage):
+class AlterShareGroupOffsetsRequest(RequestMessage, kw_only=True):
     """AlterShareGroupOffsetsRequest: version 0, flexible from 0."""
 
-    __slots__ = ("group_id", "topics")
+    group_id: str = ""
+    topics: list[AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestTopic] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("group_id", "string", (0, 32767), None, None, -1, "", False, True),
         ("topics", "[]AlterShareGroupOffsetsRequestTopic", (0, 32767), None, None, -1, (), False, True),
@@ -23,58 +24,37 @@ class AlterShareGroupOffsetsRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.ALTER_SHARE_GROUP_OFFSETS
 
-    class AlterShareGroupOffsetsRequestPartition(Struct):
+    class AlterShareGroupOffsetsRequestPartition(Struct, kw_only=True):
         """A struct of AlterShareGroupOffsetsRequest."""
 
-        __slots__ = ("partition_index", "start_offset")
+        partition_index: int = 0
+        start_offset: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("start_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition_index: int = 0,
-            start_offset: int = 0,
-        ) -> None:
-            self.partition_index: int = partition_index
-            self.start_offset: int = start_offset
-
-    class AlterShareGroupOffsetsRequestTopic(Struct):
+    class AlterShareGroupOffsetsRequestTopic(Struct, kw_only=True):
         """A struct of AlterShareGroupOffsetsRequest."""
 
-        __slots__ = ("topic_name", "partitions")
+        topic_name: str = ""
+        partitions: list[AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestPartition] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_name", "string", (0, 32767), None, None, -1, "", False, True),
             ("partitions", "[]AlterShareGroupOffsetsRequestPartition", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            topic_name: str = "",
-            partitions: Iterable[AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestPartition] = (),
-        ) -> None:
-            self.topic_name: str = topic_name
-            self.partitions: list[AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestPartition] = (
-                list(partitions)
-            )
 
-    def __init__(
-        self,
-        *,
-        group_id: str = "",
-        topics: Iterable[AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestTopic] = (),
-    ) -> None:
-        self.group_id: str = group_id
-        self.topics: list[AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestTopic] = list(topics)
-
-
-class AlterShareGroupOffsetsResponse(ResponseMessage):
+class AlterShareGroupOffsetsResponse(ResponseMessage, kw_only=True):
     """AlterShareGroupOffsetsResponse: version 0, flexible from 0."""
 
-    __slots__ = ("throttle_time_ms", "error_code", "error_message", "responses")
+    throttle_time_ms: int = 0
+    error_code: int = 0
+    error_message: str | None = None
+    responses: list[AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -86,59 +66,28 @@ class AlterShareGroupOffsetsResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.ALTER_SHARE_GROUP_OFFSETS
 
-    class AlterShareGroupOffsetsResponsePartition(Struct):
+    class AlterShareGroupOffsetsResponsePartition(Struct, kw_only=True):
         """A struct of AlterShareGroupOffsetsResponse."""
 
-        __slots__ = ("partition_index", "error_code", "error_message")
+        partition_index: int = 0
+        error_code: int = 0
+        error_message: str | None = None
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
             ("error_message", "string", (0, 32767), (0, 32767), None, -1, None, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition_index: int = 0,
-            error_code: int = 0,
-            error_message: str | None = None,
-        ) -> None:
-            self.partition_index: int = partition_index
-            self.error_code: int = error_code
-            self.error_message: str | None = error_message
-
-    class AlterShareGroupOffsetsResponseTopic(Struct):
+    class AlterShareGroupOffsetsResponseTopic(Struct, kw_only=True):
         """A struct of AlterShareGroupOffsetsResponse."""
 
-        __slots__ = ("topic_name", "topic_id", "partitions")
+        topic_name: str = ""
+        topic_id: bytes = ZERO_UUID
+        partitions: list[AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponsePartition] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_name", "string", (0, 32767), None, None, -1, "", False, True),
             ("topic_id", "uuid", (0, 32767), None, None, -1, ZERO_UUID, False, True),
             ("partitions", "[]AlterShareGroupOffsetsResponsePartition", (0, 32767), None, None, -1, (), False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            topic_name: str = "",
-            topic_id: bytes = ZERO_UUID,
-            partitions: Iterable[AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponsePartition] = (),
-        ) -> None:
-            self.topic_name: str = topic_name
-            self.topic_id: bytes = topic_id
-            self.partitions: list[AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponsePartition] = (
-                list(partitions)
-            )
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        error_code: int = 0,
-        error_message: str | None = None,
-        responses: Iterable[AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic] = (),
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.error_code: int = error_code
-        self.error_message: str | None = error_message
-        self.responses: list[AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic] = list(responses)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
@@ -10,10 +9,14 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import Part, ZERO_UUID
 
 
-class BeginQuorumEpochRequest(RequestMessage):
+class BeginQuorumEpochRequest(RequestMessage, kw_only=True):
     """BeginQuorumEpochRequest: versions 0 to 1, flexible from 1."""
 
-    __slots__ = ("cluster_id", "voter_id", "topics", "leader_endpoints")
+    cluster_id: str | None = None
+    voter_id: int = -1
+    topics: list[BeginQuorumEpochRequest.TopicData] = []
+    leader_endpoints: list[BeginQuorumEpochRequest.LeaderEndpoint] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("cluster_id", "string", (0, 32767), (0, 32767), None, -1, None, False, True),
         ("voter_id", "int32", (1, 32767), None, None, -1, -1, True, True),
@@ -25,10 +28,14 @@ class BeginQuorumEpochRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 1
     API_KEY: ClassVar[ApiKey] = ApiKey.BEGIN_QUORUM_EPOCH
 
-    class PartitionData(Struct):
+    class PartitionData(Struct, kw_only=True):
         """A struct of BeginQuorumEpochRequest."""
 
-        __slots__ = ("partition_index", "voter_directory_id", "leader_id", "leader_epoch")
+        partition_index: int = 0
+        voter_directory_id: bytes = ZERO_UUID
+        leader_id: int = 0
+        leader_epoch: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("voter_directory_id", "uuid", (1, 32767), None, None, -1, ZERO_UUID, True, True),
@@ -36,76 +43,38 @@ class BeginQuorumEpochRequest(RequestMessage):
             ("leader_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition_index: int = 0,
-            voter_directory_id: bytes = ZERO_UUID,
-            leader_id: int = 0,
-            leader_epoch: int = 0,
-        ) -> None:
-            self.partition_index: int = partition_index
-            self.voter_directory_id: bytes = voter_directory_id
-            self.leader_id: int = leader_id
-            self.leader_epoch: int = leader_epoch
-
-    class TopicData(Struct):
+    class TopicData(Struct, kw_only=True):
         """A struct of BeginQuorumEpochRequest."""
 
-        __slots__ = ("topic_name", "partitions")
+        topic_name: str = ""
+        partitions: list[BeginQuorumEpochRequest.PartitionData] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_name", "string", (0, 32767), None, None, -1, "", False, True),
             ("partitions", "[]PartitionData", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            topic_name: str = "",
-            partitions: Iterable[BeginQuorumEpochRequest.PartitionData] = (),
-        ) -> None:
-            self.topic_name: str = topic_name
-            self.partitions: list[BeginQuorumEpochRequest.PartitionData] = list(partitions)
-
-    class LeaderEndpoint(Struct):
+    class LeaderEndpoint(Struct, kw_only=True):
         """A struct of BeginQuorumEpochRequest."""
 
-        __slots__ = ("name", "host", "port")
+        name: str = ""
+        host: str = ""
+        port: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (1, 32767), None, None, -1, "", False, True),
             ("host", "string", (1, 32767), None, None, -1, "", False, True),
             ("port", "uint16", (1, 32767), None, None, -1, 0, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            host: str = "",
-            port: int = 0,
-        ) -> None:
-            self.name: str = name
-            self.host: str = host
-            self.port: int = port
 
-    def __init__(
-        self,
-        *,
-        cluster_id: str | None = None,
-        voter_id: int = -1,
-        topics: Iterable[BeginQuorumEpochRequest.TopicData] = (),
-        leader_endpoints: Iterable[BeginQuorumEpochRequest.LeaderEndpoint] = (),
-    ) -> None:
-        self.cluster_id: str | None = cluster_id
-        self.voter_id: int = voter_id
-        self.topics: list[BeginQuorumEpochRequest.TopicData] = list(topics)
-        self.leader_endpoints: list[BeginQuorumEpochRequest.LeaderEndpoint] = list(leader_endpoints)
-
-
-class BeginQuorumEpochResponse(ResponseMessage):
+class BeginQuorumEpochResponse(ResponseMessage, kw_only=True):
     """BeginQuorumEpochResponse: versions 0 to 1, flexible from 1."""
 
-    __slots__ = ("error_code", "topics", "node_endpoints")
+    error_code: int = 0
+    topics: list[BeginQuorumEpochResponse.TopicData] = []
+    node_endpoints: list[BeginQuorumEpochResponse.NodeEndpoint] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
         ("topics", "[]TopicData", (0, 32767), None, None, -1, (), False, True),
@@ -116,10 +85,14 @@ class BeginQuorumEpochResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 1
     API_KEY: ClassVar[ApiKey] = ApiKey.BEGIN_QUORUM_EPOCH
 
-    class PartitionData(Struct):
+    class PartitionData(Struct, kw_only=True):
         """A struct of BeginQuorumEpochResponse."""
 
-        __slots__ = ("partition_index", "error_code", "leader_id", "leader_epoch")
+        partition_index: int = 0
+        error_code: int = 0
+        leader_id: int = 0
+        leader_epoch: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -127,65 +100,26 @@ class BeginQuorumEpochResponse(ResponseMessage):
             ("leader_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition_index: int = 0,
-            error_code: int = 0,
-            leader_id: int = 0,
-            leader_epoch: int = 0,
-        ) -> None:
-            self.partition_index: int = partition_index
-            self.error_code: int = error_code
-            self.leader_id: int = leader_id
-            self.leader_epoch: int = leader_epoch
-
-    class TopicData(Struct):
+    class TopicData(Struct, kw_only=True):
         """A struct of BeginQuorumEpochResponse."""
 
-        __slots__ = ("topic_name", "partitions")
+        topic_name: str = ""
+        partitions: list[BeginQuorumEpochResponse.PartitionData] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_name", "string", (0, 32767), None, None, -1, "", False, True),
             ("partitions", "[]PartitionData", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            topic_name: str = "",
-            partitions: Iterable[BeginQuorumEpochResponse.PartitionData] = (),
-        ) -> None:
-            self.topic_name: str = topic_name
-            self.partitions: list[BeginQuorumEpochResponse.PartitionData] = list(partitions)
-
-    class NodeEndpoint(Struct):
+    class NodeEndpoint(Struct, kw_only=True):
         """A struct of BeginQuorumEpochResponse."""
 
-        __slots__ = ("node_id", "host", "port")
+        node_id: int = 0
+        host: str = ""
+        port: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("node_id", "int32", (1, 32767), None, None, -1, 0, False, True),
             ("host", "string", (1, 32767), None, None, -1, "", False, True),
             ("port", "uint16", (1, 32767), None, None, -1, 0, False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            node_id: int = 0,
-            host: str = "",
-            port: int = 0,
-        ) -> None:
-            self.node_id: int = node_id
-            self.host: str = host
-            self.port: int = port
-
-    def __init__(
-        self,
-        *,
-        error_code: int = 0,
-        topics: Iterable[BeginQuorumEpochResponse.TopicData] = (),
-        node_endpoints: Iterable[BeginQuorumEpochResponse.NodeEndpoint] = (),
-    ) -> None:
-        self.error_code: int = error_code
-        self.topics: list[BeginQuorumEpochResponse.TopicData] = list(topics)
-        self.node_endpoints: list[BeginQuorumEpochResponse.NodeEndpoint] = list(node_endpoints)

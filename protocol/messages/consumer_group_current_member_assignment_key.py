@@ -7,10 +7,12 @@ from typing import ClassVar
 from barnabas.protocol.message import FieldFacts, Message
 
 
-class ConsumerGroupCurrentMemberAssignmentKey(Message):
+class ConsumerGroupCurrentMemberAssignmentKey(Message, kw_only=True):
     """ConsumerGroupCurrentMemberAssignmentKey: version 0, never flexible."""
 
-    __slots__ = ("group_id", "member_id")
+    group_id: str = ""
+    member_id: str = ""
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("group_id", "string", (0, 0), None, None, -1, "", False, True),
         ("member_id", "string", (0, 0), None, None, -1, "", False, True),
@@ -18,12 +20,3 @@ class ConsumerGroupCurrentMemberAssignmentKey(Message):
     NAME: ClassVar[str] = "ConsumerGroupCurrentMemberAssignmentKey"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = None
-
-    def __init__(
-        self,
-        *,
-        group_id: str = "",
-        member_id: str = "",
-    ) -> None:
-        self.group_id: str = group_id
-        self.member_id: str = member_id

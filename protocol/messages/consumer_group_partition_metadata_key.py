@@ -8,20 +8,14 @@ from barnabas.protocol.message import FieldFacts, Message
 from barnabas.protocol.types import Part
 
 
-class ConsumerGroupPartitionMetadataKey(Message):
+class ConsumerGroupPartitionMetadataKey(Message, kw_only=True):
     """ConsumerGroupPartitionMetadataKey: version 0, never flexible."""
 
-    __slots__ = ("group_id",)
+    group_id: str = ""
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("group_id", "string", (0, 0), None, None, -1, "", False, True),
     )
     NAME: ClassVar[str] = "ConsumerGroupPartitionMetadataKey"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = None
-
-    def __init__(
-        self,
-        *,
-        group_id: str = "",
-    ) -> None:
-        self.group_id: str = group_id

@@ -7,10 +7,12 @@ from typing import ClassVar
 from barnabas.protocol.message import FieldFacts, Message
 
 
-class ConsumerGroupRegularExpressionKey(Message):
+class ConsumerGroupRegularExpressionKey(Message, kw_only=True):
     """ConsumerGroupRegularExpressionKey: version 0, never flexible."""
 
-    __slots__ = ("group_id", "regular_expression")
+    group_id: str = ""
+    regular_expression: str = ""
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("group_id", "string", (0, 0), None, None, -1, "", False, True),
         ("regular_expression", "string", (0, 0), None, None, -1, "", False, True),
@@ -18,12 +20,3 @@ class ConsumerGroupRegularExpressionKey(Message):
     NAME: ClassVar[str] = "ConsumerGroupRegularExpressionKey"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = None
-
-    def __init__(
-        self,
-        *,
-        group_id: str = "",
-        regular_expression: str = "",
-    ) -> None:
-        self.group_id: str = group_id
-        self.regular_expression: str = regular_expression

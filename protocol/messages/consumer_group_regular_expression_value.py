@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.message import FieldFacts, Message
 
 
-class ConsumerGroupRegularExpressionValue(Message):
+class ConsumerGroupRegularExpressionValue(Message, kw_only=True):
     """ConsumerGroupRegularExpressionValue: version 0, flexible from 0."""
 
-    __slots__ = ("topics", "version", "timestamp")
+    topics: list[str] = []
+    version: int = 0
+    timestamp: int = 0
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("topics", "[]string", (0, 32767), None, None, -1, (), False, True),
         ("version", "int64", (0, 32767), None, None, -1, 0, False, True),
@@ -20,14 +22,3 @@ class ConsumerGroupRegularExpressionValue(Message):
     NAME: ClassVar[str] = "ConsumerGroupRegularExpressionValue"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = 0
-
-    def __init__(
-        self,
-        *,
-        topics: Iterable[str] = (),
-        version: int = 0,
-        timestamp: int = 0,
-    ) -> None:
-        self.topics: list[str] = list(topics)
-        self.version: int = version
-        self.timestamp: int = timestamp

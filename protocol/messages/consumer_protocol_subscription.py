@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.message import FieldFacts, Message, Struct
 from barnabas.protocol.types import Part
 
 
-class ConsumerProtocolSubscription(Message):
+class ConsumerProtocolSubscription(Message, kw_only=True):
     """ConsumerProtocolSubscription: versions 0 to 3, never flexible."""
 
-    __slots__ = ("topics", "user_data", "owned_partitions", "generation_id", "rack_id")
+    topics: list[str] = []
+    user_data: bytes | None = None
+    owned_partitions: list[ConsumerProtocolSubscription.TopicPartition] = []
+    generation_id: int = -1
+    rack_id: str | None = None
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("topics", "[]string", (0, 32767), None, None, -1, (), False, True),
         ("user_data", "bytes", (0, 32767), (0, 32767), None, -1, None, False, True),
@@ -24,35 +28,13 @@ class ConsumerProtocolSubscription(Message):
     VERSIONS: ClassVar[tuple[int, int]] = (0, 3)
     FLEXIBLE_FROM: ClassVar[int | None] = None
 
-    class TopicPartition(Struct):
+    class TopicPartition(Struct, kw_only=True):
         """A struct of ConsumerProtocolSubscription."""
 
-        __slots__ = ("topic", "partitions")
+        topic: str = ""
+        partitions: list[int] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic", "string", (1, 32767), None, None, -1, "", False, True),
             ("partitions", "[]int32", (1, 32767), None, None, -1, (), False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            topic: str = "",
-            partitions: Iterable[int] = (),
-        ) -> None:
-            self.topic: str = topic
-            self.partitions: list[int] = list(partitions)
-
-    def __init__(
-        self,
-        *,
-        topics: Iterable[str] = (),
-        user_data: bytes | None = None,
-        owned_partitions: Iterable[ConsumerProtocolSubscription.TopicPartition] = (),
-        generation_id: int = -1,
-        rack_id: str | None = None,
-    ) -> None:
-        self.topics: list[str] = list(topics)
-        self.user_data: bytes | None = user_data
-        self.owned_partitions: list[ConsumerProtocolSubscription.TopicPartition] = list(owned_partitions)
-        self.generation_id: int = generation_id
-        self.rack_id: str | None = rack_id

@@ -8,20 +8,18 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage
 
 
-class ControlledShutdownRequest(RequestMessage):
+class ControlledShutdownRequest(RequestMessage, kw_only=True):
     """ControlledShutdownRequest: no longer in use."""
 
-    __slots__ = ()
     NAME: ClassVar[str] = "ControlledShutdownRequest"
     VERSIONS: ClassVar[tuple[int, int]] = (0, -1)
     FLEXIBLE_FROM: ClassVar[int | None] = None
     API_KEY: ClassVar[ApiKey] = ApiKey.CONTROLLED_SHUTDOWN
 
 
-class ControlledShutdownResponse(ResponseMessage):
+class ControlledShutdownResponse(ResponseMessage, kw_only=True):
     """ControlledShutdownResponse: no longer in use."""
 
-    __slots__ = ()
     NAME: ClassVar[str] = "ControlledShutdownResponse"
     VERSIONS: ClassVar[tuple[int, int]] = (0, -1)
     FLEXIBLE_FROM: ClassVar[int | None] = None

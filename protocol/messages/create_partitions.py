@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
@@ -10,10 +9,13 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import Part
 
 
-class CreatePartitionsRequest(RequestMessage):
+class CreatePartitionsRequest(RequestMessage, kw_only=True):
     """CreatePartitionsRequest: versions 0 to 3, flexible from 2."""
 
-    __slots__ = ("topics", "timeout_ms", "validate_only")
+    topics: list[CreatePartitionsRequest.CreatePartitionsTopic] = []
+    timeout_ms: int = 0
+    validate_only: bool = False
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("topics", "[]CreatePartitionsTopic", (0, 32767), None, None, -1, (), False, True),
         ("timeout_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -24,60 +26,35 @@ class CreatePartitionsRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 2
     API_KEY: ClassVar[ApiKey] = ApiKey.CREATE_PARTITIONS
 
-    class CreatePartitionsAssignment(Struct):
+    class CreatePartitionsAssignment(Struct, kw_only=True):
         """A struct of CreatePartitionsRequest."""
 
-        __slots__ = ("broker_ids",)
+        broker_ids: list[int] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("broker_ids", "[]int32", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            broker_ids: Iterable[int] = (),
-        ) -> None:
-            self.broker_ids: list[int] = list(broker_ids)
-
-    class CreatePartitionsTopic(Struct):
+    class CreatePartitionsTopic(Struct, kw_only=True):
         """A struct of CreatePartitionsRequest."""
 
-        __slots__ = ("name", "count", "assignments")
+        name: str = ""
+        count: int = 0
+        assignments: list[CreatePartitionsRequest.CreatePartitionsAssignment] | None = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), None, None, -1, "", False, True),
             ("count", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("assignments", "[]CreatePartitionsAssignment", (0, 32767), (0, 32767), None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            count: int = 0,
-            assignments: Iterable[CreatePartitionsRequest.CreatePartitionsAssignment] | None = (),
-        ) -> None:
-            self.name: str = name
-            self.count: int = count
-            self.assignments: list[CreatePartitionsRequest.CreatePartitionsAssignment] | None = (
-                None if assignments is None else list(assignments)
-            )
 
-    def __init__(
-        self,
-        *,
-        topics: Iterable[CreatePartitionsRequest.CreatePartitionsTopic] = (),
-        timeout_ms: int = 0,
-        validate_only: bool = False,
-    ) -> None:
-        self.topics: list[CreatePartitionsRequest.CreatePartitionsTopic] = list(topics)
-        self.timeout_ms: int = timeout_ms
-        self.validate_only: bool = validate_only
-
-
-class CreatePartitionsResponse(ResponseMessage):
+class CreatePartitionsResponse(ResponseMessage, kw_only=True):
     """CreatePartitionsResponse: versions 0 to 3, flexible from 2."""
 
-    __slots__ = ("throttle_time_ms", "results")
+    throttle_time_ms: int = 0
+    results: list[CreatePartitionsResponse.CreatePartitionsTopicResult] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("results", "[]CreatePartitionsTopicResult", (0, 32767), None, None, -1, (), False, True),
@@ -87,32 +64,15 @@ class CreatePartitionsResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 2
     API_KEY: ClassVar[ApiKey] = ApiKey.CREATE_PARTITIONS
 
-    class CreatePartitionsTopicResult(Struct):
+    class CreatePartitionsTopicResult(Struct, kw_only=True):
         """A struct of CreatePartitionsResponse."""
 
-        __slots__ = ("name", "error_code", "error_message")
+        name: str = ""
+        error_code: int = 0
+        error_message: str | None = None
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), None, None, -1, "", False, True),
             ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
             ("error_message", "string", (0, 32767), (0, 32767), None, -1, None, False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            error_code: int = 0,
-            error_message: str | None = None,
-        ) -> None:
-            self.name: str = name
-            self.error_code: int = error_code
-            self.error_message: str | None = error_message
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        results: Iterable[CreatePartitionsResponse.CreatePartitionsTopicResult] = (),
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.results: list[CreatePartitionsResponse.CreatePartitionsTopicResult] = list(results)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
@@ -10,10 +9,13 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import ZERO_UUID
 
 
-class CreateTopicsRequest(RequestMessage):
+class CreateTopicsRequest(RequestMessage, kw_only=True):
     """CreateTopicsRequest: versions 2 to 7, flexible from 5."""
 
-    __slots__ = ("topics", "timeout_ms", "validate_only")
+    topics: list[CreateTopicsRequest.CreatableTopic] = []
+    timeout_ms: int = 60000
+    validate_only: bool = False
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("topics", "[]CreatableTopic", (0, 32767), None, None, -1, (), False, True),
         ("timeout_ms", "int32", (0, 32767), None, None, -1, 60000, False, True),
@@ -24,46 +26,37 @@ class CreateTopicsRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 5
     API_KEY: ClassVar[ApiKey] = ApiKey.CREATE_TOPICS
 
-    class CreatableReplicaAssignment(Struct):
+    class CreatableReplicaAssignment(Struct, kw_only=True):
         """A struct of CreateTopicsRequest."""
 
-        __slots__ = ("partition_index", "broker_ids")
+        partition_index: int = 0
+        broker_ids: list[int] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("broker_ids", "[]int32", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition_index: int = 0,
-            broker_ids: Iterable[int] = (),
-        ) -> None:
-            self.partition_index: int = partition_index
-            self.broker_ids: list[int] = list(broker_ids)
-
-    class CreatableTopicConfig(Struct):
+    class CreatableTopicConfig(Struct, kw_only=True):
         """A struct of CreateTopicsRequest."""
 
-        __slots__ = ("name", "value")
+        name: str = ""
+        value: str | None = ""
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), None, None, -1, "", False, True),
             ("value", "string", (0, 32767), (0, 32767), None, -1, "", False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            value: str | None = "",
-        ) -> None:
-            self.name: str = name
-            self.value: str | None = value
-
-    class CreatableTopic(Struct):
+    class CreatableTopic(Struct, kw_only=True):
         """A struct of CreateTopicsRequest."""
 
-        __slots__ = ("name", "num_partitions", "replication_factor", "assignments", "configs")
+        name: str = ""
+        num_partitions: int = 0
+        replication_factor: int = 0
+        assignments: list[CreateTopicsRequest.CreatableReplicaAssignment] = []
+        configs: list[CreateTopicsRequest.CreatableTopicConfig] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), None, None, -1, "", False, True),
             ("num_partitions", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -72,37 +65,13 @@ class CreateTopicsRequest(RequestMessage):
             ("configs", "[]CreatableTopicConfig", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            num_partitions: int = 0,
-            replication_factor: int = 0,
-            assignments: Iterable[CreateTopicsRequest.CreatableReplicaAssignment] = (),
-            configs: Iterable[CreateTopicsRequest.CreatableTopicConfig] = (),
-        ) -> None:
-            self.name: str = name
-            self.num_partitions: int = num_partitions
-            self.replication_factor: int = replication_factor
-            self.assignments: list[CreateTopicsRequest.CreatableReplicaAssignment] = list(assignments)
-            self.configs: list[CreateTopicsRequest.CreatableTopicConfig] = list(configs)
 
-    def __init__(
-        self,
-        *,
-        topics: Iterable[CreateTopicsRequest.CreatableTopic] = (),
-        timeout_ms: int = 60000,
-        validate_only: bool = False,
-    ) -> None:
-        self.topics: list[CreateTopicsRequest.CreatableTopic] = list(topics)
-        self.timeout_ms: int = timeout_ms
-        self.validate_only: bool = validate_only
-
-
-class CreateTopicsResponse(ResponseMessage):
+class CreateTopicsResponse(ResponseMessage, kw_only=True):
     """CreateTopicsResponse: versions 2 to 7, flexible from 5."""
 
-    __slots__ = ("throttle_time_ms", "topics")
+    throttle_time_ms: int = 0
+    topics: list[CreateTopicsResponse.CreatableTopicResult] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (2, 32767), None, None, -1, 0, True, True),
         ("topics", "[]CreatableTopicResult", (0, 32767), None, None, -1, (), False, True),
@@ -112,10 +81,15 @@ class CreateTopicsResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 5
     API_KEY: ClassVar[ApiKey] = ApiKey.CREATE_TOPICS
 
-    class CreatableTopicConfigs(Struct):
+    class CreatableTopicConfigs(Struct, kw_only=True):
         """A struct of CreateTopicsResponse."""
 
-        __slots__ = ("name", "value", "read_only", "config_source", "is_sensitive")
+        name: str = ""
+        value: str | None = ""
+        read_only: bool = False
+        config_source: int = -1
+        is_sensitive: bool = False
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (5, 32767), None, None, -1, "", False, True),
             ("value", "string", (5, 32767), (5, 32767), None, -1, "", False, True),
@@ -124,34 +98,18 @@ class CreateTopicsResponse(ResponseMessage):
             ("is_sensitive", "bool", (5, 32767), None, None, -1, False, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            value: str | None = "",
-            read_only: bool = False,
-            config_source: int = -1,
-            is_sensitive: bool = False,
-        ) -> None:
-            self.name: str = name
-            self.value: str | None = value
-            self.read_only: bool = read_only
-            self.config_source: int = config_source
-            self.is_sensitive: bool = is_sensitive
-
-    class CreatableTopicResult(Struct):
+    class CreatableTopicResult(Struct, kw_only=True):
         """A struct of CreateTopicsResponse."""
 
-        __slots__ = (
-            "name",
-            "topic_id",
-            "error_code",
-            "error_message",
-            "topic_config_error_code",
-            "num_partitions",
-            "replication_factor",
-            "configs",
-        )
+        name: str = ""
+        topic_id: bytes = ZERO_UUID
+        error_code: int = 0
+        error_message: str | None = ""
+        topic_config_error_code: int = 0
+        num_partitions: int = -1
+        replication_factor: int = -1
+        configs: list[CreateTopicsResponse.CreatableTopicConfigs] | None = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), None, None, -1, "", False, True),
             ("topic_id", "uuid", (7, 32767), None, None, -1, ZERO_UUID, True, True),
@@ -162,35 +120,3 @@ class CreateTopicsResponse(ResponseMessage):
             ("replication_factor", "int16", (5, 32767), None, None, -1, -1, True, True),
             ("configs", "[]CreatableTopicConfigs", (5, 32767), (5, 32767), None, -1, (), True, True),
         )
-
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            topic_id: bytes = ZERO_UUID,
-            error_code: int = 0,
-            error_message: str | None = "",
-            topic_config_error_code: int = 0,
-            num_partitions: int = -1,
-            replication_factor: int = -1,
-            configs: Iterable[CreateTopicsResponse.CreatableTopicConfigs] | None = (),
-        ) -> None:
-            self.name: str = name
-            self.topic_id: bytes = topic_id
-            self.error_code: int = error_code
-            self.error_message: str | None = error_message
-            self.topic_config_error_code: int = topic_config_error_code
-            self.num_partitions: int = num_partitions
-            self.replication_factor: int = replication_factor
-            self.configs: list[CreateTopicsResponse.CreatableTopicConfigs] | None = (
-                None if configs is None else list(configs)
-            )
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        topics: Iterable[CreateTopicsResponse.CreatableTopicResult] = (),
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.topics: list[CreateTopicsResponse.CreatableTopicResult] = list(topics)

@@ -7,10 +7,13 @@ from typing import ClassVar
 from barnabas.protocol.message import FieldFacts, Message
 
 
-class DefaultPrincipalData(Message):
+class DefaultPrincipalData(Message, kw_only=True):
     """DefaultPrincipalData: version 0, flexible from 0."""
 
-    __slots__ = ("type", "name", "token_authenticated")
+    type: str = ""
+    name: str = ""
+    token_authenticated: bool = False
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("type", "string", (0, 32767), None, None, -1, "", False, True),
         ("name", "string", (0, 32767), None, None, -1, "", False, True),
@@ -19,14 +22,3 @@ class DefaultPrincipalData(Message):
     NAME: ClassVar[str] = "DefaultPrincipalData"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = 0
-
-    def __init__(
-        self,
-        *,
-        type: str = "",
-        name: str = "",
-        token_authenticated: bool = False,
-    ) -> None:
-        self.type: str = type
-        self.name: str = name
-        self.token_authenticated: bool = token_authenticated

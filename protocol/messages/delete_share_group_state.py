@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
@@ -10,10 +9,12 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import Part, ZERO_UUID
 
 
-class DeleteShareGroupStateRequest(RequestMessage):
+class DeleteShareGroupStateRequest(RequestMessage, kw_only=True):
     """DeleteShareGroupStateRequest: version 0, flexible from 0."""
 
-    __slots__ = ("group_id", "topics")
+    group_id: str = ""
+    topics: list[DeleteShareGroupStateRequest.DeleteStateData] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("group_id", "string", (0, 32767), None, None, -1, "", False, True),
         ("topics", "[]DeleteStateData", (0, 32767), None, None, -1, (), False, True),
@@ -23,53 +24,32 @@ class DeleteShareGroupStateRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.DELETE_SHARE_GROUP_STATE
 
-    class PartitionData(Struct):
+    class PartitionData(Struct, kw_only=True):
         """A struct of DeleteShareGroupStateRequest."""
 
-        __slots__ = ("partition",)
+        partition: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition", "int32", (0, 32767), None, None, -1, 0, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition: int = 0,
-        ) -> None:
-            self.partition: int = partition
-
-    class DeleteStateData(Struct):
+    class DeleteStateData(Struct, kw_only=True):
         """A struct of DeleteShareGroupStateRequest."""
 
-        __slots__ = ("topic_id", "partitions")
+        topic_id: bytes = ZERO_UUID
+        partitions: list[DeleteShareGroupStateRequest.PartitionData] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_id", "uuid", (0, 32767), None, None, -1, ZERO_UUID, False, True),
             ("partitions", "[]PartitionData", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            topic_id: bytes = ZERO_UUID,
-            partitions: Iterable[DeleteShareGroupStateRequest.PartitionData] = (),
-        ) -> None:
-            self.topic_id: bytes = topic_id
-            self.partitions: list[DeleteShareGroupStateRequest.PartitionData] = list(partitions)
 
-    def __init__(
-        self,
-        *,
-        group_id: str = "",
-        topics: Iterable[DeleteShareGroupStateRequest.DeleteStateData] = (),
-    ) -> None:
-        self.group_id: str = group_id
-        self.topics: list[DeleteShareGroupStateRequest.DeleteStateData] = list(topics)
-
-
-class DeleteShareGroupStateResponse(ResponseMessage):
+class DeleteShareGroupStateResponse(ResponseMessage, kw_only=True):
     """DeleteShareGroupStateResponse: version 0, flexible from 0."""
 
-    __slots__ = ("results",)
+    results: list[DeleteShareGroupStateResponse.DeleteStateResult] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("results", "[]DeleteStateResult", (0, 32767), None, None, -1, (), False, True),
     )
@@ -78,48 +58,26 @@ class DeleteShareGroupStateResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.DELETE_SHARE_GROUP_STATE
 
-    class PartitionResult(Struct):
+    class PartitionResult(Struct, kw_only=True):
         """A struct of DeleteShareGroupStateResponse."""
 
-        __slots__ = ("partition", "error_code", "error_message")
+        partition: int = 0
+        error_code: int = 0
+        error_message: str | None = None
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
             ("error_message", "string", (0, 32767), (0, 32767), None, -1, None, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition: int = 0,
-            error_code: int = 0,
-            error_message: str | None = None,
-        ) -> None:
-            self.partition: int = partition
-            self.error_code: int = error_code
-            self.error_message: str | None = error_message
-
-    class DeleteStateResult(Struct):
+    class DeleteStateResult(Struct, kw_only=True):
         """A struct of DeleteShareGroupStateResponse."""
 
-        __slots__ = ("topic_id", "partitions")
+        topic_id: bytes = ZERO_UUID
+        partitions: list[DeleteShareGroupStateResponse.PartitionResult] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_id", "uuid", (0, 32767), None, None, -1, ZERO_UUID, False, True),
             ("partitions", "[]PartitionResult", (0, 32767), None, None, -1, (), False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            topic_id: bytes = ZERO_UUID,
-            partitions: Iterable[DeleteShareGroupStateResponse.PartitionResult] = (),
-        ) -> None:
-            self.topic_id: bytes = topic_id
-            self.partitions: list[DeleteShareGroupStateResponse.PartitionResult] = list(partitions)
-
-    def __init__(
-        self,
-        *,
-        results: Iterable[DeleteShareGroupStateResponse.DeleteStateResult] = (),
-    ) -> None:
-        self.results: list[DeleteShareGroupStateResponse.DeleteStateResult] = list(results)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
@@ -10,10 +9,13 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import ZERO_UUID
 
 
-class DeleteTopicsRequest(RequestMessage):
+class DeleteTopicsRequest(RequestMessage, kw_only=True):
     """DeleteTopicsRequest: versions 1 to 6, flexible from 4."""
 
-    __slots__ = ("topics", "topic_names", "timeout_ms")
+    topics: list[DeleteTopicsRequest.DeleteTopicState] = []
+    topic_names: list[str] = []
+    timeout_ms: int = 0
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("topics", "[]DeleteTopicState", (6, 32767), None, None, -1, (), False, True),
         ("topic_names", "[]string", (0, 5), None, None, -1, (), True, True),
@@ -24,40 +26,24 @@ class DeleteTopicsRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 4
     API_KEY: ClassVar[ApiKey] = ApiKey.DELETE_TOPICS
 
-    class DeleteTopicState(Struct):
+    class DeleteTopicState(Struct, kw_only=True):
         """A struct of DeleteTopicsRequest."""
 
-        __slots__ = ("name", "topic_id")
+        name: str | None = None
+        topic_id: bytes = ZERO_UUID
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (6, 32767), (6, 32767), None, -1, None, False, True),
             ("topic_id", "uuid", (6, 32767), None, None, -1, ZERO_UUID, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str | None = None,
-            topic_id: bytes = ZERO_UUID,
-        ) -> None:
-            self.name: str | None = name
-            self.topic_id: bytes = topic_id
 
-    def __init__(
-        self,
-        *,
-        topics: Iterable[DeleteTopicsRequest.DeleteTopicState] = (),
-        topic_names: Iterable[str] = (),
-        timeout_ms: int = 0,
-    ) -> None:
-        self.topics: list[DeleteTopicsRequest.DeleteTopicState] = list(topics)
-        self.topic_names: list[str] = list(topic_names)
-        self.timeout_ms: int = timeout_ms
-
-
-class DeleteTopicsResponse(ResponseMessage):
+class DeleteTopicsResponse(ResponseMessage, kw_only=True):
     """DeleteTopicsResponse: versions 1 to 6, flexible from 4."""
 
-    __slots__ = ("throttle_time_ms", "responses")
+    throttle_time_ms: int = 0
+    responses: list[DeleteTopicsResponse.DeletableTopicResult] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (1, 32767), None, None, -1, 0, True, True),
         ("responses", "[]DeletableTopicResult", (0, 32767), None, None, -1, (), False, True),
@@ -67,35 +53,17 @@ class DeleteTopicsResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 4
     API_KEY: ClassVar[ApiKey] = ApiKey.DELETE_TOPICS
 
-    class DeletableTopicResult(Struct):
+    class DeletableTopicResult(Struct, kw_only=True):
         """A struct of DeleteTopicsResponse."""
 
-        __slots__ = ("name", "topic_id", "error_code", "error_message")
+        name: str | None = ""
+        topic_id: bytes = ZERO_UUID
+        error_code: int = 0
+        error_message: str | None = None
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), (6, 32767), None, -1, "", False, True),
             ("topic_id", "uuid", (6, 32767), None, None, -1, ZERO_UUID, True, True),
             ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
             ("error_message", "string", (5, 32767), (5, 32767), None, -1, None, True, True),
         )
-
-        def __init__(
-            self,
-            *,
-            name: str | None = "",
-            topic_id: bytes = ZERO_UUID,
-            error_code: int = 0,
-            error_message: str | None = None,
-        ) -> None:
-            self.name: str | None = name
-            self.topic_id: bytes = topic_id
-            self.error_code: int = error_code
-            self.error_message: str | None = error_message
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        responses: Iterable[DeleteTopicsResponse.DeletableTopicResult] = (),
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.responses: list[DeleteTopicsResponse.DeletableTopicResult] = list(responses)

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage, Struct
 
 
-class DescribeClusterRequest(RequestMessage):
+class DescribeClusterRequest(RequestMessage, kw_only=True):
     """DescribeClusterRequest: versions 0 to 2, flexible from 0."""
 
-    __slots__ = ("include_cluster_authorized_operations", "endpoint_type", "include_fenced_brokers")
+    include_cluster_authorized_operations: bool = False
+    endpoint_type: int = 1
+    include_fenced_brokers: bool = False
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("include_cluster_authorized_operations", "bool", (0, 32767), None, None, -1, False, False, True),
         ("endpoint_type", "int8", (1, 32767), None, None, -1, 1, False, True),
@@ -23,31 +25,19 @@ class DescribeClusterRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.DESCRIBE_CLUSTER
 
-    def __init__(
-        self,
-        *,
-        include_cluster_authorized_operations: bool = False,
-        endpoint_type: int = 1,
-        include_fenced_brokers: bool = False,
-    ) -> None:
-        self.include_cluster_authorized_operations: bool = include_cluster_authorized_operations
-        self.endpoint_type: int = endpoint_type
-        self.include_fenced_brokers: bool = include_fenced_brokers
 
-
-class DescribeClusterResponse(ResponseMessage):
+class DescribeClusterResponse(ResponseMessage, kw_only=True):
     """DescribeClusterResponse: versions 0 to 2, flexible from 0."""
 
-    __slots__ = (
-        "throttle_time_ms",
-        "error_code",
-        "error_message",
-        "endpoint_type",
-        "cluster_id",
-        "controller_id",
-        "brokers",
-        "cluster_authorized_operations",
-    )
+    throttle_time_ms: int = 0
+    error_code: int = 0
+    error_message: str | None = None
+    endpoint_type: int = 1
+    cluster_id: str = ""
+    controller_id: int = -1
+    brokers: list[DescribeClusterResponse.DescribeClusterBroker] = []
+    cluster_authorized_operations: int = -2147483648
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -63,10 +53,15 @@ class DescribeClusterResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.DESCRIBE_CLUSTER
 
-    class DescribeClusterBroker(Struct):
+    class DescribeClusterBroker(Struct, kw_only=True):
         """A struct of DescribeClusterResponse."""
 
-        __slots__ = ("broker_id", "host", "port", "rack", "is_fenced")
+        broker_id: int = 0
+        host: str = ""
+        port: int = 0
+        rack: str | None = None
+        is_fenced: bool = False
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("broker_id", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("host", "string", (0, 32767), None, None, -1, "", False, True),
@@ -74,39 +69,3 @@ class DescribeClusterResponse(ResponseMessage):
             ("rack", "string", (0, 32767), (0, 32767), None, -1, None, False, True),
             ("is_fenced", "bool", (2, 32767), None, None, -1, False, False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            broker_id: int = 0,
-            host: str = "",
-            port: int = 0,
-            rack: str | None = None,
-            is_fenced: bool = False,
-        ) -> None:
-            self.broker_id: int = broker_id
-            self.host: str = host
-            self.port: int = port
-            self.rack: str | None = rack
-            self.is_fenced: bool = is_fenced
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        error_code: int = 0,
-        error_message: str | None = None,
-        endpoint_type: int = 1,
-        cluster_id: str = "",
-        controller_id: int = -1,
-        brokers: Iterable[DescribeClusterResponse.DescribeClusterBroker] = (),
-        cluster_authorized_operations: int = -2147483648,
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.error_code: int = error_code
-        self.error_message: str | None = error_message
-        self.endpoint_type: int = endpoint_type
-        self.cluster_id: str = cluster_id
-        self.controller_id: int = controller_id
-        self.brokers: list[DescribeClusterResponse.DescribeClusterBroker] = list(brokers)
-        self.cluster_authorized_operations: int = cluster_authorized_operations

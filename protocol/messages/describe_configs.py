@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage, Struct
 
 
-class DescribeConfigsRequest(RequestMessage):
+class DescribeConfigsRequest(RequestMessage, kw_only=True):
     """DescribeConfigsRequest: versions 1 to 4, flexible from 4."""
 
-    __slots__ = ("resources", "include_synonyms", "include_documentation")
+    resources: list[DescribeConfigsRequest.DescribeConfigsResource] = []
+    include_synonyms: bool = False
+    include_documentation: bool = False
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("resources", "[]DescribeConfigsResource", (0, 32767), None, None, -1, (), False, True),
         ("include_synonyms", "bool", (1, 32767), None, None, -1, False, False, True),
@@ -23,43 +25,26 @@ class DescribeConfigsRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 4
     API_KEY: ClassVar[ApiKey] = ApiKey.DESCRIBE_CONFIGS
 
-    class DescribeConfigsResource(Struct):
+    class DescribeConfigsResource(Struct, kw_only=True):
         """A struct of DescribeConfigsRequest."""
 
-        __slots__ = ("resource_type", "resource_name", "configuration_keys")
+        resource_type: int = 0
+        resource_name: str = ""
+        configuration_keys: list[str] | None = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("resource_type", "int8", (0, 32767), None, None, -1, 0, False, True),
             ("resource_name", "string", (0, 32767), None, None, -1, "", False, True),
             ("configuration_keys", "[]string", (0, 32767), (0, 32767), None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            resource_type: int = 0,
-            resource_name: str = "",
-            configuration_keys: Iterable[str] | None = (),
-        ) -> None:
-            self.resource_type: int = resource_type
-            self.resource_name: str = resource_name
-            self.configuration_keys: list[str] | None = None if configuration_keys is None else list(configuration_keys)
 
-    def __init__(
-        self,
-        *,
-        resources: Iterable[DescribeConfigsRequest.DescribeConfigsResource] = (),
-        include_synonyms: bool = False,
-        include_documentation: bool = False,
-    ) -> None:
-        self.resources: list[DescribeConfigsRequest.DescribeConfigsResource] = list(resources)
-        self.include_synonyms: bool = include_synonyms
-        self.include_documentation: bool = include_documentation
-
-
-class DescribeConfigsResponse(ResponseMessage):
+class DescribeConfigsResponse(ResponseMessage, kw_only=True):
     """DescribeConfigsResponse: versions 1 to 4, flexible from 4."""
 
-    __slots__ = ("throttle_time_ms", "results")
+    throttle_time_ms: int = 0
+    results: list[DescribeConfigsResponse.DescribeConfigsResult] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("results", "[]DescribeConfigsResult", (0, 32767), None, None, -1, (), False, True),
@@ -69,40 +54,31 @@ class DescribeConfigsResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 4
     API_KEY: ClassVar[ApiKey] = ApiKey.DESCRIBE_CONFIGS
 
-    class DescribeConfigsSynonym(Struct):
+    class DescribeConfigsSynonym(Struct, kw_only=True):
         """A struct of DescribeConfigsResponse."""
 
-        __slots__ = ("name", "value", "source")
+        name: str = ""
+        value: str | None = ""
+        source: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (1, 32767), None, None, -1, "", False, True),
             ("value", "string", (1, 32767), (0, 32767), None, -1, "", False, True),
             ("source", "int8", (1, 32767), None, None, -1, 0, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            value: str | None = "",
-            source: int = 0,
-        ) -> None:
-            self.name: str = name
-            self.value: str | None = value
-            self.source: int = source
-
-    class DescribeConfigsResourceResult(Struct):
+    class DescribeConfigsResourceResult(Struct, kw_only=True):
         """A struct of DescribeConfigsResponse."""
 
-        __slots__ = (
-            "name",
-            "value",
-            "read_only",
-            "config_source",
-            "is_sensitive",
-            "synonyms",
-            "config_type",
-            "documentation",
-        )
+        name: str = ""
+        value: str | None = ""
+        read_only: bool = False
+        config_source: int = -1
+        is_sensitive: bool = False
+        synonyms: list[DescribeConfigsResponse.DescribeConfigsSynonym] = []
+        config_type: int = 0
+        documentation: str | None = ""
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), None, None, -1, "", False, True),
             ("value", "string", (0, 32767), (0, 32767), None, -1, "", False, True),
@@ -114,31 +90,15 @@ class DescribeConfigsResponse(ResponseMessage):
             ("documentation", "string", (3, 32767), (0, 32767), None, -1, "", True, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            value: str | None = "",
-            read_only: bool = False,
-            config_source: int = -1,
-            is_sensitive: bool = False,
-            synonyms: Iterable[DescribeConfigsResponse.DescribeConfigsSynonym] = (),
-            config_type: int = 0,
-            documentation: str | None = "",
-        ) -> None:
-            self.name: str = name
-            self.value: str | None = value
-            self.read_only: bool = read_only
-            self.config_source: int = config_source
-            self.is_sensitive: bool = is_sensitive
-            self.synonyms: list[DescribeConfigsResponse.DescribeConfigsSynonym] = list(synonyms)
-            self.config_type: int = config_type
-            self.documentation: str | None = documentation
-
-    class DescribeConfigsResult(Struct):
+    class DescribeConfigsResult(Struct, kw_only=True):
         """A struct of DescribeConfigsResponse."""
 
-        __slots__ = ("error_code", "error_message", "resource_type", "resource_name", "configs")
+        error_code: int = 0
+        error_message: str | None = ""
+        resource_type: int = 0
+        resource_name: str = ""
+        configs: list[DescribeConfigsResponse.DescribeConfigsResourceResult] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
             ("error_message", "string", (0, 32767), (0, 32767), None, -1, "", False, True),
@@ -146,27 +106,3 @@ class DescribeConfigsResponse(ResponseMessage):
             ("resource_name", "string", (0, 32767), None, None, -1, "", False, True),
             ("configs", "[]DescribeConfigsResourceResult", (0, 32767), None, None, -1, (), False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            error_code: int = 0,
-            error_message: str | None = "",
-            resource_type: int = 0,
-            resource_name: str = "",
-            configs: Iterable[DescribeConfigsResponse.DescribeConfigsResourceResult] = (),
-        ) -> None:
-            self.error_code: int = error_code
-            self.error_message: str | None = error_message
-            self.resource_type: int = resource_type
-            self.resource_name: str = resource_name
-            self.configs: list[DescribeConfigsResponse.DescribeConfigsResourceResult] = list(configs)
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        results: Iterable[DescribeConfigsResponse.DescribeConfigsResult] = (),
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.results: list[DescribeConfigsResponse.DescribeConfigsResult] = list(results)

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage, Struct
 
 
-class DescribeDelegationTokenRequest(RequestMessage):
+class DescribeDelegationTokenRequest(RequestMessage, kw_only=True):
     """DescribeDelegationTokenRequest: versions 1 to 3, flexible from 2."""
 
-    __slots__ = ("owners",)
+    owners: list[DescribeDelegationTokenRequest.DescribeDelegationTokenOwner] | None = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("owners", "[]DescribeDelegationTokenOwner", (0, 32767), (0, 32767), None, -1, (), False, True),
     )
@@ -21,38 +21,25 @@ class DescribeDelegationTokenRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 2
     API_KEY: ClassVar[ApiKey] = ApiKey.DESCRIBE_DELEGATION_TOKEN
 
-    class DescribeDelegationTokenOwner(Struct):
+    class DescribeDelegationTokenOwner(Struct, kw_only=True):
         """A struct of DescribeDelegationTokenRequest."""
 
-        __slots__ = ("principal_type", "principal_name")
+        principal_type: str = ""
+        principal_name: str = ""
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("principal_type", "string", (0, 32767), None, None, -1, "", False, True),
             ("principal_name", "string", (0, 32767), None, None, -1, "", False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            principal_type: str = "",
-            principal_name: str = "",
-        ) -> None:
-            self.principal_type: str = principal_type
-            self.principal_name: str = principal_name
 
-    def __init__(
-        self,
-        *,
-        owners: Iterable[DescribeDelegationTokenRequest.DescribeDelegationTokenOwner] | None = (),
-    ) -> None:
-        self.owners: list[DescribeDelegationTokenRequest.DescribeDelegationTokenOwner] | None = (
-            None if owners is None else list(owners)
-        )
-
-
-class DescribeDelegationTokenResponse(ResponseMessage):
+class DescribeDelegationTokenResponse(ResponseMessage, kw_only=True):
     """DescribeDelegationTokenResponse: versions 1 to 3, flexible from 2."""
 
-    __slots__ = ("error_code", "tokens", "throttle_time_ms")
+    error_code: int = 0
+    tokens: list[DescribeDelegationTokenResponse.DescribedDelegationToken] = []
+    throttle_time_ms: int = 0
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
         ("tokens", "[]DescribedDelegationToken", (0, 32767), None, None, -1, (), False, True),
@@ -63,39 +50,31 @@ class DescribeDelegationTokenResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 2
     API_KEY: ClassVar[ApiKey] = ApiKey.DESCRIBE_DELEGATION_TOKEN
 
-    class DescribedDelegationTokenRenewer(Struct):
+    class DescribedDelegationTokenRenewer(Struct, kw_only=True):
         """A struct of DescribeDelegationTokenResponse."""
 
-        __slots__ = ("principal_type", "principal_name")
+        principal_type: str = ""
+        principal_name: str = ""
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("principal_type", "string", (0, 32767), None, None, -1, "", False, True),
             ("principal_name", "string", (0, 32767), None, None, -1, "", False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            principal_type: str = "",
-            principal_name: str = "",
-        ) -> None:
-            self.principal_type: str = principal_type
-            self.principal_name: str = principal_name
-
-    class DescribedDelegationToken(Struct):
+    class DescribedDelegationToken(Struct, kw_only=True):
         """A struct of DescribeDelegationTokenResponse."""
 
-        __slots__ = (
-            "principal_type",
-            "principal_name",
-            "token_requester_principal_type",
-            "token_requester_principal_name",
-            "issue_timestamp",
-            "expiry_timestamp",
-            "max_timestamp",
-            "token_id",
-            "hmac",
-            "renewers",
-        )
+        principal_type: str = ""
+        principal_name: str = ""
+        token_requester_principal_type: str = ""
+        token_requester_principal_name: str = ""
+        issue_timestamp: int = 0
+        expiry_timestamp: int = 0
+        max_timestamp: int = 0
+        token_id: str = ""
+        hmac: bytes = b""
+        renewers: list[DescribeDelegationTokenResponse.DescribedDelegationTokenRenewer] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("principal_type", "string", (0, 32767), None, None, -1, "", False, True),
             ("principal_name", "string", (0, 32767), None, None, -1, "", False, True),
@@ -108,39 +87,3 @@ class DescribeDelegationTokenResponse(ResponseMessage):
             ("hmac", "bytes", (0, 32767), None, None, -1, b"", False, True),
             ("renewers", "[]DescribedDelegationTokenRenewer", (0, 32767), None, None, -1, (), False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            principal_type: str = "",
-            principal_name: str = "",
-            token_requester_principal_type: str = "",
-            token_requester_principal_name: str = "",
-            issue_timestamp: int = 0,
-            expiry_timestamp: int = 0,
-            max_timestamp: int = 0,
-            token_id: str = "",
-            hmac: bytes = b"",
-            renewers: Iterable[DescribeDelegationTokenResponse.DescribedDelegationTokenRenewer] = (),
-        ) -> None:
-            self.principal_type: str = principal_type
-            self.principal_name: str = principal_name
-            self.token_requester_principal_type: str = token_requester_principal_type
-            self.token_requester_principal_name: str = token_requester_principal_name
-            self.issue_timestamp: int = issue_timestamp
-            self.expiry_timestamp: int = expiry_timestamp
-            self.max_timestamp: int = max_timestamp
-            self.token_id: str = token_id
-            self.hmac: bytes = hmac
-            self.renewers: list[DescribeDelegationTokenResponse.DescribedDelegationTokenRenewer] = list(renewers)
-
-    def __init__(
-        self,
-        *,
-        error_code: int = 0,
-        tokens: Iterable[DescribeDelegationTokenResponse.DescribedDelegationToken] = (),
-        throttle_time_ms: int = 0,
-    ) -> None:
-        self.error_code: int = error_code
-        self.tokens: list[DescribeDelegationTokenResponse.DescribedDelegationToken] = list(tokens)
-        self.throttle_time_ms: int = throttle_time_ms

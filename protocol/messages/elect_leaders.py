@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
@@ -10,10 +9,13 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import Part
 
 
-class ElectLeadersRequest(RequestMessage):
+class ElectLeadersRequest(RequestMessage, kw_only=True):
     """ElectLeadersRequest: versions 0 to 2, flexible from 2."""
 
-    __slots__ = ("election_type", "topic_partitions", "timeout_ms")
+    election_type: int = 0
+    topic_partitions: list[ElectLeadersRequest.TopicPartitions] | None = []
+    timeout_ms: int = 60000
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("election_type", "int8", (1, 32767), None, None, -1, 0, False, True),
         ("topic_partitions", "[]TopicPartitions", (0, 32767), (0, 32767), None, -1, (), False, True),
@@ -24,42 +26,25 @@ class ElectLeadersRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 2
     API_KEY: ClassVar[ApiKey] = ApiKey.ELECT_LEADERS
 
-    class TopicPartitions(Struct):
+    class TopicPartitions(Struct, kw_only=True):
         """A struct of ElectLeadersRequest."""
 
-        __slots__ = ("topic", "partitions")
+        topic: str = ""
+        partitions: list[int] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic", "string", (0, 32767), None, None, -1, "", False, True),
             ("partitions", "[]int32", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            topic: str = "",
-            partitions: Iterable[int] = (),
-        ) -> None:
-            self.topic: str = topic
-            self.partitions: list[int] = list(partitions)
 
-    def __init__(
-        self,
-        *,
-        election_type: int = 0,
-        topic_partitions: Iterable[ElectLeadersRequest.TopicPartitions] | None = (),
-        timeout_ms: int = 60000,
-    ) -> None:
-        self.election_type: int = election_type
-        self.topic_partitions: list[ElectLeadersRequest.TopicPartitions] | None = (
-            None if topic_partitions is None else list(topic_partitions)
-        )
-        self.timeout_ms: int = timeout_ms
-
-
-class ElectLeadersResponse(ResponseMessage):
+class ElectLeadersResponse(ResponseMessage, kw_only=True):
     """ElectLeadersResponse: versions 0 to 2, flexible from 2."""
 
-    __slots__ = ("throttle_time_ms", "error_code", "replica_election_results")
+    throttle_time_ms: int = 0
+    error_code: int = 0
+    replica_election_results: list[ElectLeadersResponse.ReplicaElectionResult] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("error_code", "int16", (1, 32767), None, None, -1, 0, False, True),
@@ -70,52 +55,26 @@ class ElectLeadersResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 2
     API_KEY: ClassVar[ApiKey] = ApiKey.ELECT_LEADERS
 
-    class PartitionResult(Struct):
+    class PartitionResult(Struct, kw_only=True):
         """A struct of ElectLeadersResponse."""
 
-        __slots__ = ("partition_id", "error_code", "error_message")
+        partition_id: int = 0
+        error_code: int = 0
+        error_message: str | None = ""
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_id", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
             ("error_message", "string", (0, 32767), (0, 32767), None, -1, "", False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition_id: int = 0,
-            error_code: int = 0,
-            error_message: str | None = "",
-        ) -> None:
-            self.partition_id: int = partition_id
-            self.error_code: int = error_code
-            self.error_message: str | None = error_message
-
-    class ReplicaElectionResult(Struct):
+    class ReplicaElectionResult(Struct, kw_only=True):
         """A struct of ElectLeadersResponse."""
 
-        __slots__ = ("topic", "partition_result")
+        topic: str = ""
+        partition_result: list[ElectLeadersResponse.PartitionResult] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic", "string", (0, 32767), None, None, -1, "", False, True),
             ("partition_result", "[]PartitionResult", (0, 32767), None, None, -1, (), False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            topic: str = "",
-            partition_result: Iterable[ElectLeadersResponse.PartitionResult] = (),
-        ) -> None:
-            self.topic: str = topic
-            self.partition_result: list[ElectLeadersResponse.PartitionResult] = list(partition_result)
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        error_code: int = 0,
-        replica_election_results: Iterable[ElectLeadersResponse.ReplicaElectionResult] = (),
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.error_code: int = error_code
-        self.replica_election_results: list[ElectLeadersResponse.ReplicaElectionResult] = list(replica_election_results)

@@ -9,10 +9,14 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import ZERO_UUID
 
 
-class EnvelopeRequest(RequestMessage):
+class EnvelopeRequest(RequestMessage, kw_only=True):
     """EnvelopeRequest: version 0, flexible from 0."""
 
-    __slots__ = ("request_data", "request_principal", "client_host_address", "request_id")
+    request_data: bytes = b""
+    request_principal: bytes | None = b""
+    client_host_address: bytes = b""
+    request_id: bytes = ZERO_UUID
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("request_data", "bytes", (0, 32767), None, None, -1, b"", False, True),
         ("request_principal", "bytes", (0, 32767), (0, 32767), None, -1, b"", False, True),
@@ -24,24 +28,13 @@ class EnvelopeRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.ENVELOPE
 
-    def __init__(
-        self,
-        *,
-        request_data: bytes = b"",
-        request_principal: bytes | None = b"",
-        client_host_address: bytes = b"",
-        request_id: bytes = ZERO_UUID,
-    ) -> None:
-        self.request_data: bytes = request_data
-        self.request_principal: bytes | None = request_principal
-        self.client_host_address: bytes = client_host_address
-        self.request_id: bytes = request_id
 
-
-class EnvelopeResponse(ResponseMessage):
+class EnvelopeResponse(ResponseMessage, kw_only=True):
     """EnvelopeResponse: version 0, flexible from 0."""
 
-    __slots__ = ("response_data", "error_code")
+    response_data: bytes | None = None
+    error_code: int = 0
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("response_data", "bytes", (0, 32767), (0, 32767), None, -1, None, False, True),
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -50,12 +43,3 @@ class EnvelopeResponse(ResponseMessage):
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.ENVELOPE
-
-    def __init__(
-        self,
-        *,
-        response_data: bytes | None = None,
-        error_code: int = 0,
-    ) -> None:
-        self.response_data: bytes | None = response_data
-        self.error_code: int = error_code

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import ClassVar
+from typing import TYPE_CHECKING, ClassVar
+
+import msgspec
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage, Struct
 from barnabas.protocol.types import Part, ZERO_UUID
 
 
-class FetchSnapshotRequest(RequestMessage):
+class FetchSnapshotRequest(RequestMessage, kw_only=True):
     """FetchSnapshotRequest: versions 0 to 1, flexible from 0."""
 
-    __slots__ = ("cluster_id", "replica_id", "max_bytes", "topics")
+    cluster_id: str | None = None
+    replica_id: int = -1
+    max_bytes: int = 2147483647
+    topics: list[FetchSnapshotRequest.TopicSnapshot] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("cluster_id", "string", (0, 32767), (0, 32767), (0, 32767), 0, None, False, True),
         ("replica_id", "int32", (0, 32767), None, None, -1, -1, False, True),
@@ -25,28 +30,26 @@ class FetchSnapshotRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.FETCH_SNAPSHOT
 
-    class SnapshotId(Struct):
+    class SnapshotId(Struct, kw_only=True):
         """A struct of FetchSnapshotRequest."""
 
-        __slots__ = ("end_offset", "epoch")
+        end_offset: int = 0
+        epoch: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("end_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
             ("epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            end_offset: int = 0,
-            epoch: int = 0,
-        ) -> None:
-            self.end_offset: int = end_offset
-            self.epoch: int = epoch
-
-    class PartitionSnapshot(Struct):
+    class PartitionSnapshot(Struct, kw_only=True):
         """A struct of FetchSnapshotRequest."""
 
-        __slots__ = ("partition", "current_leader_epoch", "snapshot_id", "position", "replica_directory_id")
+        partition: int = 0
+        current_leader_epoch: int = 0
+        snapshot_id: FetchSnapshotRequest.SnapshotId = msgspec.field(default_factory=lambda: FetchSnapshotRequest.SnapshotId())
+        position: int = 0
+        replica_directory_id: bytes = ZERO_UUID
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("current_leader_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -55,59 +58,26 @@ class FetchSnapshotRequest(RequestMessage):
             ("replica_directory_id", "uuid", (1, 32767), None, (1, 32767), 0, ZERO_UUID, True, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition: int = 0,
-            current_leader_epoch: int = 0,
-            snapshot_id: FetchSnapshotRequest.SnapshotId | None = None,
-            position: int = 0,
-            replica_directory_id: bytes = ZERO_UUID,
-        ) -> None:
-            self.partition: int = partition
-            self.current_leader_epoch: int = current_leader_epoch
-            self.snapshot_id: FetchSnapshotRequest.SnapshotId = (
-                FetchSnapshotRequest.SnapshotId() if snapshot_id is None else snapshot_id
-            )
-            self.position: int = position
-            self.replica_directory_id: bytes = replica_directory_id
-
-    class TopicSnapshot(Struct):
+    class TopicSnapshot(Struct, kw_only=True):
         """A struct of FetchSnapshotRequest."""
 
-        __slots__ = ("name", "partitions")
+        name: str = ""
+        partitions: list[FetchSnapshotRequest.PartitionSnapshot] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), None, None, -1, "", False, True),
             ("partitions", "[]PartitionSnapshot", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            partitions: Iterable[FetchSnapshotRequest.PartitionSnapshot] = (),
-        ) -> None:
-            self.name: str = name
-            self.partitions: list[FetchSnapshotRequest.PartitionSnapshot] = list(partitions)
 
-    def __init__(
-        self,
-        *,
-        cluster_id: str | None = None,
-        replica_id: int = -1,
-        max_bytes: int = 2147483647,
-        topics: Iterable[FetchSnapshotRequest.TopicSnapshot] = (),
-    ) -> None:
-        self.cluster_id: str | None = cluster_id
-        self.replica_id: int = replica_id
-        self.max_bytes: int = max_bytes
-        self.topics: list[FetchSnapshotRequest.TopicSnapshot] = list(topics)
-
-
-class FetchSnapshotResponse(ResponseMessage):
+class FetchSnapshotResponse(ResponseMessage, kw_only=True):
     """FetchSnapshotResponse: versions 0 to 1, flexible from 0."""
 
-    __slots__ = ("throttle_time_ms", "error_code", "topics", "node_endpoints")
+    throttle_time_ms: int = 0
+    error_code: int = 0
+    topics: list[FetchSnapshotResponse.TopicSnapshot] = []
+    node_endpoints: list[FetchSnapshotResponse.NodeEndpoint] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, True, True),
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -119,46 +89,53 @@ class FetchSnapshotResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.FETCH_SNAPSHOT
 
-    class SnapshotId(Struct):
+    class SnapshotId(Struct, kw_only=True):
         """A struct of FetchSnapshotResponse."""
 
-        __slots__ = ("end_offset", "epoch")
+        end_offset: int = 0
+        epoch: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("end_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
             ("epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            end_offset: int = 0,
-            epoch: int = 0,
-        ) -> None:
-            self.end_offset: int = end_offset
-            self.epoch: int = epoch
-
-    class LeaderIdAndEpoch(Struct):
+    class LeaderIdAndEpoch(Struct, kw_only=True):
         """A struct of FetchSnapshotResponse."""
 
-        __slots__ = ("leader_id", "leader_epoch")
+        leader_id: int = 0
+        leader_epoch: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("leader_id", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("leader_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            leader_id: int = 0,
-            leader_epoch: int = 0,
-        ) -> None:
-            self.leader_id: int = leader_id
-            self.leader_epoch: int = leader_epoch
-
-    class PartitionSnapshot(Struct):
+    class PartitionSnapshot(Struct, kw_only=True):
         """A struct of FetchSnapshotResponse."""
 
-        __slots__ = ("index", "error_code", "snapshot_id", "current_leader", "size", "position", "unaligned_records")
+        index: int = 0
+        error_code: int = 0
+        snapshot_id: FetchSnapshotResponse.SnapshotId = msgspec.field(default_factory=lambda: FetchSnapshotResponse.SnapshotId())
+        current_leader: FetchSnapshotResponse.LeaderIdAndEpoch = msgspec.field(default_factory=lambda: FetchSnapshotResponse.LeaderIdAndEpoch())
+        size: int = 0
+        position: int = 0
+        unaligned_records: memoryview = memoryview(b"")
+
+        if TYPE_CHECKING:  # decoded records are a memoryview, but any part can be sent
+
+            def __init__(
+                self,
+                *,
+                index: int = ...,
+                error_code: int = ...,
+                snapshot_id: FetchSnapshotResponse.SnapshotId = ...,
+                current_leader: FetchSnapshotResponse.LeaderIdAndEpoch = ...,
+                size: int = ...,
+                position: int = ...,
+                unaligned_records: Part = ...,
+            ) -> None: ...
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("index", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -169,77 +146,26 @@ class FetchSnapshotResponse(ResponseMessage):
             ("unaligned_records", "records", (0, 32767), None, None, -1, b"", False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            index: int = 0,
-            error_code: int = 0,
-            snapshot_id: FetchSnapshotResponse.SnapshotId | None = None,
-            current_leader: FetchSnapshotResponse.LeaderIdAndEpoch | None = None,
-            size: int = 0,
-            position: int = 0,
-            unaligned_records: Part = b"",
-        ) -> None:
-            self.index: int = index
-            self.error_code: int = error_code
-            self.snapshot_id: FetchSnapshotResponse.SnapshotId = (
-                FetchSnapshotResponse.SnapshotId() if snapshot_id is None else snapshot_id
-            )
-            self.current_leader: FetchSnapshotResponse.LeaderIdAndEpoch = (
-                FetchSnapshotResponse.LeaderIdAndEpoch() if current_leader is None else current_leader
-            )
-            self.size: int = size
-            self.position: int = position
-            self.unaligned_records: memoryview = unaligned_records  # type: ignore[assignment]  # decoded it is a memoryview; any part can be sent
-
-    class TopicSnapshot(Struct):
+    class TopicSnapshot(Struct, kw_only=True):
         """A struct of FetchSnapshotResponse."""
 
-        __slots__ = ("name", "partitions")
+        name: str = ""
+        partitions: list[FetchSnapshotResponse.PartitionSnapshot] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), None, None, -1, "", False, True),
             ("partitions", "[]PartitionSnapshot", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            partitions: Iterable[FetchSnapshotResponse.PartitionSnapshot] = (),
-        ) -> None:
-            self.name: str = name
-            self.partitions: list[FetchSnapshotResponse.PartitionSnapshot] = list(partitions)
-
-    class NodeEndpoint(Struct):
+    class NodeEndpoint(Struct, kw_only=True):
         """A struct of FetchSnapshotResponse."""
 
-        __slots__ = ("node_id", "host", "port")
+        node_id: int = 0
+        host: str = ""
+        port: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("node_id", "int32", (1, 32767), None, None, -1, 0, False, True),
             ("host", "string", (1, 32767), None, None, -1, "", False, True),
             ("port", "uint16", (1, 32767), None, None, -1, 0, False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            node_id: int = 0,
-            host: str = "",
-            port: int = 0,
-        ) -> None:
-            self.node_id: int = node_id
-            self.host: str = host
-            self.port: int = port
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        error_code: int = 0,
-        topics: Iterable[FetchSnapshotResponse.TopicSnapshot] = (),
-        node_endpoints: Iterable[FetchSnapshotResponse.NodeEndpoint] = (),
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.error_code: int = error_code
-        self.topics: list[FetchSnapshotResponse.TopicSnapshot] = list(topics)
-        self.node_endpoints: list[FetchSnapshotResponse.NodeEndpoint] = list(node_endpoints)

@@ -7,20 +7,14 @@ from typing import ClassVar
 from barnabas.protocol.message import FieldFacts, Message
 
 
-class GroupMetadataKey(Message):
+class GroupMetadataKey(Message, kw_only=True):
     """GroupMetadataKey: version 0, never flexible."""
 
-    __slots__ = ("group",)
+    group: str = ""
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("group", "string", (0, 0), None, None, -1, "", False, True),
     )
     NAME: ClassVar[str] = "GroupMetadataKey"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = None
-
-    def __init__(
-        self,
-        *,
-        group: str = "",
-    ) -> None:
-        self.group: str = group

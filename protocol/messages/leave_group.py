@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage, Struct
 
 
-class LeaveGroupRequest(RequestMessage):
+class LeaveGroupRequest(RequestMessage, kw_only=True):
     """LeaveGroupRequest: versions 0 to 5, flexible from 4."""
 
-    __slots__ = ("group_id", "member_id", "members")
+    group_id: str = ""
+    member_id: str = ""
+    members: list[LeaveGroupRequest.MemberIdentity] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("group_id", "string", (0, 32767), None, None, -1, "", False, True),
         ("member_id", "string", (0, 2), None, None, -1, "", False, True),
@@ -23,43 +25,27 @@ class LeaveGroupRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 4
     API_KEY: ClassVar[ApiKey] = ApiKey.LEAVE_GROUP
 
-    class MemberIdentity(Struct):
+    class MemberIdentity(Struct, kw_only=True):
         """A struct of LeaveGroupRequest."""
 
-        __slots__ = ("member_id", "group_instance_id", "reason")
+        member_id: str = ""
+        group_instance_id: str | None = None
+        reason: str | None = None
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("member_id", "string", (3, 32767), None, None, -1, "", False, True),
             ("group_instance_id", "string", (3, 32767), (3, 32767), None, -1, None, False, True),
             ("reason", "string", (5, 32767), (5, 32767), None, -1, None, True, True),
         )
 
-        def __init__(
-            self,
-            *,
-            member_id: str = "",
-            group_instance_id: str | None = None,
-            reason: str | None = None,
-        ) -> None:
-            self.member_id: str = member_id
-            self.group_instance_id: str | None = group_instance_id
-            self.reason: str | None = reason
 
-    def __init__(
-        self,
-        *,
-        group_id: str = "",
-        member_id: str = "",
-        members: Iterable[LeaveGroupRequest.MemberIdentity] = (),
-    ) -> None:
-        self.group_id: str = group_id
-        self.member_id: str = member_id
-        self.members: list[LeaveGroupRequest.MemberIdentity] = list(members)
-
-
-class LeaveGroupResponse(ResponseMessage):
+class LeaveGroupResponse(ResponseMessage, kw_only=True):
     """LeaveGroupResponse: versions 0 to 5, flexible from 4."""
 
-    __slots__ = ("throttle_time_ms", "error_code", "members")
+    throttle_time_ms: int = 0
+    error_code: int = 0
+    members: list[LeaveGroupResponse.MemberResponse] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (1, 32767), None, None, -1, 0, True, True),
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -70,34 +56,15 @@ class LeaveGroupResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 4
     API_KEY: ClassVar[ApiKey] = ApiKey.LEAVE_GROUP
 
-    class MemberResponse(Struct):
+    class MemberResponse(Struct, kw_only=True):
         """A struct of LeaveGroupResponse."""
 
-        __slots__ = ("member_id", "group_instance_id", "error_code")
+        member_id: str = ""
+        group_instance_id: str | None = ""
+        error_code: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("member_id", "string", (3, 32767), None, None, -1, "", False, True),
             ("group_instance_id", "string", (3, 32767), (3, 32767), None, -1, "", False, True),
             ("error_code", "int16", (3, 32767), None, None, -1, 0, False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            member_id: str = "",
-            group_instance_id: str | None = "",
-            error_code: int = 0,
-        ) -> None:
-            self.member_id: str = member_id
-            self.group_instance_id: str | None = group_instance_id
-            self.error_code: int = error_code
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        error_code: int = 0,
-        members: Iterable[LeaveGroupResponse.MemberResponse] = (),
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.error_code: int = error_code
-        self.members: list[LeaveGroupResponse.MemberResponse] = list(members)

@@ -7,10 +7,13 @@ from typing import ClassVar
 from barnabas.protocol.message import FieldFacts, Message
 
 
-class LegacyOffsetCommitKey(Message):
+class LegacyOffsetCommitKey(Message, kw_only=True):
     """LegacyOffsetCommitKey: version 0, never flexible."""
 
-    __slots__ = ("group", "topic", "partition")
+    group: str = ""
+    topic: str = ""
+    partition: int = 0
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("group", "string", (0, 0), None, None, -1, "", False, True),
         ("topic", "string", (0, 0), None, None, -1, "", False, True),
@@ -19,14 +22,3 @@ class LegacyOffsetCommitKey(Message):
     NAME: ClassVar[str] = "LegacyOffsetCommitKey"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = None
-
-    def __init__(
-        self,
-        *,
-        group: str = "",
-        topic: str = "",
-        partition: int = 0,
-    ) -> None:
-        self.group: str = group
-        self.topic: str = topic
-        self.partition: int = partition

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage, Struct
 
 
-class ListConfigResourcesRequest(RequestMessage):
+class ListConfigResourcesRequest(RequestMessage, kw_only=True):
     """ListConfigResourcesRequest: versions 0 to 1, flexible from 0."""
 
-    __slots__ = ("resource_types",)
+    resource_types: list[int] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("resource_types", "[]int8", (1, 32767), None, None, -1, (), False, True),
     )
@@ -21,18 +21,14 @@ class ListConfigResourcesRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.LIST_CONFIG_RESOURCES
 
-    def __init__(
-        self,
-        *,
-        resource_types: Iterable[int] = (),
-    ) -> None:
-        self.resource_types: list[int] = list(resource_types)
 
-
-class ListConfigResourcesResponse(ResponseMessage):
+class ListConfigResourcesResponse(ResponseMessage, kw_only=True):
     """ListConfigResourcesResponse: versions 0 to 1, flexible from 0."""
 
-    __slots__ = ("throttle_time_ms", "error_code", "config_resources")
+    throttle_time_ms: int = 0
+    error_code: int = 0
+    config_resources: list[ListConfigResourcesResponse.ConfigResource] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -43,31 +39,13 @@ class ListConfigResourcesResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.LIST_CONFIG_RESOURCES
 
-    class ConfigResource(Struct):
+    class ConfigResource(Struct, kw_only=True):
         """A struct of ListConfigResourcesResponse."""
 
-        __slots__ = ("resource_name", "resource_type")
+        resource_name: str = ""
+        resource_type: int = 16
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("resource_name", "string", (0, 32767), None, None, -1, "", False, True),
             ("resource_type", "int8", (1, 32767), None, None, -1, 16, True, True),
         )
-
-        def __init__(
-            self,
-            *,
-            resource_name: str = "",
-            resource_type: int = 16,
-        ) -> None:
-            self.resource_name: str = resource_name
-            self.resource_type: int = resource_type
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        error_code: int = 0,
-        config_resources: Iterable[ListConfigResourcesResponse.ConfigResource] = (),
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.error_code: int = error_code
-        self.config_resources: list[ListConfigResourcesResponse.ConfigResource] = list(config_resources)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
@@ -10,10 +9,12 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import Part
 
 
-class ListPartitionReassignmentsRequest(RequestMessage):
+class ListPartitionReassignmentsRequest(RequestMessage, kw_only=True):
     """ListPartitionReassignmentsRequest: version 0, flexible from 0."""
 
-    __slots__ = ("timeout_ms", "topics")
+    timeout_ms: int = 60000
+    topics: list[ListPartitionReassignmentsRequest.ListPartitionReassignmentsTopics] | None = None
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("timeout_ms", "int32", (0, 32767), None, None, -1, 60000, False, True),
         ("topics", "[]ListPartitionReassignmentsTopics", (0, 32767), (0, 32767), None, -1, None, False, True),
@@ -23,40 +24,26 @@ class ListPartitionReassignmentsRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.LIST_PARTITION_REASSIGNMENTS
 
-    class ListPartitionReassignmentsTopics(Struct):
+    class ListPartitionReassignmentsTopics(Struct, kw_only=True):
         """A struct of ListPartitionReassignmentsRequest."""
 
-        __slots__ = ("name", "partition_indexes")
+        name: str = ""
+        partition_indexes: list[int] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), None, None, -1, "", False, True),
             ("partition_indexes", "[]int32", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            partition_indexes: Iterable[int] = (),
-        ) -> None:
-            self.name: str = name
-            self.partition_indexes: list[int] = list(partition_indexes)
 
-    def __init__(
-        self,
-        *,
-        timeout_ms: int = 60000,
-        topics: Iterable[ListPartitionReassignmentsRequest.ListPartitionReassignmentsTopics] | None = None,
-    ) -> None:
-        self.timeout_ms: int = timeout_ms
-        self.topics: list[ListPartitionReassignmentsRequest.ListPartitionReassignmentsTopics] | None = (
-            None if topics is None else list(topics)
-        )
-
-
-class ListPartitionReassignmentsResponse(ResponseMessage):
+class ListPartitionReassignmentsResponse(ResponseMessage, kw_only=True):
     """ListPartitionReassignmentsResponse: version 0, flexible from 0."""
 
-    __slots__ = ("throttle_time_ms", "error_code", "error_message", "topics")
+    throttle_time_ms: int = 0
+    error_code: int = 0
+    error_message: str | None = ""
+    topics: list[ListPartitionReassignmentsResponse.OngoingTopicReassignment] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -68,10 +55,14 @@ class ListPartitionReassignmentsResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.LIST_PARTITION_REASSIGNMENTS
 
-    class OngoingPartitionReassignment(Struct):
+    class OngoingPartitionReassignment(Struct, kw_only=True):
         """A struct of ListPartitionReassignmentsResponse."""
 
-        __slots__ = ("partition_index", "replicas", "adding_replicas", "removing_replicas")
+        partition_index: int = 0
+        replicas: list[int] = []
+        adding_replicas: list[int] = []
+        removing_replicas: list[int] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("replicas", "[]int32", (0, 32767), None, None, -1, (), False, True),
@@ -79,46 +70,13 @@ class ListPartitionReassignmentsResponse(ResponseMessage):
             ("removing_replicas", "[]int32", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition_index: int = 0,
-            replicas: Iterable[int] = (),
-            adding_replicas: Iterable[int] = (),
-            removing_replicas: Iterable[int] = (),
-        ) -> None:
-            self.partition_index: int = partition_index
-            self.replicas: list[int] = list(replicas)
-            self.adding_replicas: list[int] = list(adding_replicas)
-            self.removing_replicas: list[int] = list(removing_replicas)
-
-    class OngoingTopicReassignment(Struct):
+    class OngoingTopicReassignment(Struct, kw_only=True):
         """A struct of ListPartitionReassignmentsResponse."""
 
-        __slots__ = ("name", "partitions")
+        name: str = ""
+        partitions: list[ListPartitionReassignmentsResponse.OngoingPartitionReassignment] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), None, None, -1, "", False, True),
             ("partitions", "[]OngoingPartitionReassignment", (0, 32767), None, None, -1, (), False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            partitions: Iterable[ListPartitionReassignmentsResponse.OngoingPartitionReassignment] = (),
-        ) -> None:
-            self.name: str = name
-            self.partitions: list[ListPartitionReassignmentsResponse.OngoingPartitionReassignment] = list(partitions)
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        error_code: int = 0,
-        error_message: str | None = "",
-        topics: Iterable[ListPartitionReassignmentsResponse.OngoingTopicReassignment] = (),
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.error_code: int = error_code
-        self.error_message: str | None = error_message
-        self.topics: list[ListPartitionReassignmentsResponse.OngoingTopicReassignment] = list(topics)

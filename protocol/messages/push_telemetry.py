@@ -9,10 +9,15 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import ZERO_UUID
 
 
-class PushTelemetryRequest(RequestMessage):
+class PushTelemetryRequest(RequestMessage, kw_only=True):
     """PushTelemetryRequest: version 0, flexible from 0."""
 
-    __slots__ = ("client_instance_id", "subscription_id", "terminating", "compression_type", "metrics")
+    client_instance_id: bytes = ZERO_UUID
+    subscription_id: int = 0
+    terminating: bool = False
+    compression_type: int = 0
+    metrics: bytes = b""
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("client_instance_id", "uuid", (0, 32767), None, None, -1, ZERO_UUID, False, True),
         ("subscription_id", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -25,26 +30,13 @@ class PushTelemetryRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.PUSH_TELEMETRY
 
-    def __init__(
-        self,
-        *,
-        client_instance_id: bytes = ZERO_UUID,
-        subscription_id: int = 0,
-        terminating: bool = False,
-        compression_type: int = 0,
-        metrics: bytes = b"",
-    ) -> None:
-        self.client_instance_id: bytes = client_instance_id
-        self.subscription_id: int = subscription_id
-        self.terminating: bool = terminating
-        self.compression_type: int = compression_type
-        self.metrics: bytes = metrics
 
-
-class PushTelemetryResponse(ResponseMessage):
+class PushTelemetryResponse(ResponseMessage, kw_only=True):
     """PushTelemetryResponse: version 0, flexible from 0."""
 
-    __slots__ = ("throttle_time_ms", "error_code")
+    throttle_time_ms: int = 0
+    error_code: int = 0
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -53,12 +45,3 @@ class PushTelemetryResponse(ResponseMessage):
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.PUSH_TELEMETRY
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        error_code: int = 0,
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.error_code: int = error_code

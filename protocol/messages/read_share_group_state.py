@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
@@ -10,10 +9,12 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import Part, ZERO_UUID
 
 
-class ReadShareGroupStateRequest(RequestMessage):
+class ReadShareGroupStateRequest(RequestMessage, kw_only=True):
     """ReadShareGroupStateRequest: version 0, flexible from 0."""
 
-    __slots__ = ("group_id", "topics")
+    group_id: str = ""
+    topics: list[ReadShareGroupStateRequest.ReadStateData] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("group_id", "string", (0, 32767), None, None, -1, "", False, True),
         ("topics", "[]ReadStateData", (0, 32767), None, None, -1, (), False, True),
@@ -23,56 +24,34 @@ class ReadShareGroupStateRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.READ_SHARE_GROUP_STATE
 
-    class PartitionData(Struct):
+    class PartitionData(Struct, kw_only=True):
         """A struct of ReadShareGroupStateRequest."""
 
-        __slots__ = ("partition", "leader_epoch")
+        partition: int = 0
+        leader_epoch: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("leader_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition: int = 0,
-            leader_epoch: int = 0,
-        ) -> None:
-            self.partition: int = partition
-            self.leader_epoch: int = leader_epoch
-
-    class ReadStateData(Struct):
+    class ReadStateData(Struct, kw_only=True):
         """A struct of ReadShareGroupStateRequest."""
 
-        __slots__ = ("topic_id", "partitions")
+        topic_id: bytes = ZERO_UUID
+        partitions: list[ReadShareGroupStateRequest.PartitionData] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_id", "uuid", (0, 32767), None, None, -1, ZERO_UUID, False, True),
             ("partitions", "[]PartitionData", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            topic_id: bytes = ZERO_UUID,
-            partitions: Iterable[ReadShareGroupStateRequest.PartitionData] = (),
-        ) -> None:
-            self.topic_id: bytes = topic_id
-            self.partitions: list[ReadShareGroupStateRequest.PartitionData] = list(partitions)
 
-    def __init__(
-        self,
-        *,
-        group_id: str = "",
-        topics: Iterable[ReadShareGroupStateRequest.ReadStateData] = (),
-    ) -> None:
-        self.group_id: str = group_id
-        self.topics: list[ReadShareGroupStateRequest.ReadStateData] = list(topics)
-
-
-class ReadShareGroupStateResponse(ResponseMessage):
+class ReadShareGroupStateResponse(ResponseMessage, kw_only=True):
     """ReadShareGroupStateResponse: version 0, flexible from 0."""
 
-    __slots__ = ("results",)
+    results: list[ReadShareGroupStateResponse.ReadStateResult] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("results", "[]ReadStateResult", (0, 32767), None, None, -1, (), False, True),
     )
@@ -81,10 +60,14 @@ class ReadShareGroupStateResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.READ_SHARE_GROUP_STATE
 
-    class StateBatch(Struct):
+    class StateBatch(Struct, kw_only=True):
         """A struct of ReadShareGroupStateResponse."""
 
-        __slots__ = ("first_offset", "last_offset", "delivery_state", "delivery_count")
+        first_offset: int = 0
+        last_offset: int = 0
+        delivery_state: int = 0
+        delivery_count: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("first_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
             ("last_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
@@ -92,23 +75,16 @@ class ReadShareGroupStateResponse(ResponseMessage):
             ("delivery_count", "int16", (0, 32767), None, None, -1, 0, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            first_offset: int = 0,
-            last_offset: int = 0,
-            delivery_state: int = 0,
-            delivery_count: int = 0,
-        ) -> None:
-            self.first_offset: int = first_offset
-            self.last_offset: int = last_offset
-            self.delivery_state: int = delivery_state
-            self.delivery_count: int = delivery_count
-
-    class PartitionResult(Struct):
+    class PartitionResult(Struct, kw_only=True):
         """A struct of ReadShareGroupStateResponse."""
 
-        __slots__ = ("partition", "error_code", "error_message", "state_epoch", "start_offset", "state_batches")
+        partition: int = 0
+        error_code: int = 0
+        error_message: str | None = None
+        state_epoch: int = 0
+        start_offset: int = 0
+        state_batches: list[ReadShareGroupStateResponse.StateBatch] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -118,44 +94,13 @@ class ReadShareGroupStateResponse(ResponseMessage):
             ("state_batches", "[]StateBatch", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition: int = 0,
-            error_code: int = 0,
-            error_message: str | None = None,
-            state_epoch: int = 0,
-            start_offset: int = 0,
-            state_batches: Iterable[ReadShareGroupStateResponse.StateBatch] = (),
-        ) -> None:
-            self.partition: int = partition
-            self.error_code: int = error_code
-            self.error_message: str | None = error_message
-            self.state_epoch: int = state_epoch
-            self.start_offset: int = start_offset
-            self.state_batches: list[ReadShareGroupStateResponse.StateBatch] = list(state_batches)
-
-    class ReadStateResult(Struct):
+    class ReadStateResult(Struct, kw_only=True):
         """A struct of ReadShareGroupStateResponse."""
 
-        __slots__ = ("topic_id", "partitions")
+        topic_id: bytes = ZERO_UUID
+        partitions: list[ReadShareGroupStateResponse.PartitionResult] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_id", "uuid", (0, 32767), None, None, -1, ZERO_UUID, False, True),
             ("partitions", "[]PartitionResult", (0, 32767), None, None, -1, (), False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            topic_id: bytes = ZERO_UUID,
-            partitions: Iterable[ReadShareGroupStateResponse.PartitionResult] = (),
-        ) -> None:
-            self.topic_id: bytes = topic_id
-            self.partitions: list[ReadShareGroupStateResponse.PartitionResult] = list(partitions)
-
-    def __init__(
-        self,
-        *,
-        results: Iterable[ReadShareGroupStateResponse.ReadStateResult] = (),
-    ) -> None:
-        self.results: list[ReadShareGroupStateResponse.ReadStateResult] = list(results)

@@ -7,10 +7,14 @@ from typing import ClassVar
 from barnabas.protocol.message import FieldFacts, Message
 
 
-class RequestHeader(Message):
+class RequestHeader(Message, kw_only=True):
     """RequestHeader: versions 1 to 2, flexible from 2."""
 
-    __slots__ = ("request_api_key", "request_api_version", "correlation_id", "client_id")
+    request_api_key: int = 0
+    request_api_version: int = 0
+    correlation_id: int = 0
+    client_id: str | None = ""
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("request_api_key", "int16", (0, 32767), None, None, -1, 0, False, True),
         ("request_api_version", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -20,16 +24,3 @@ class RequestHeader(Message):
     NAME: ClassVar[str] = "RequestHeader"
     VERSIONS: ClassVar[tuple[int, int]] = (1, 2)
     FLEXIBLE_FROM: ClassVar[int | None] = 2
-
-    def __init__(
-        self,
-        *,
-        request_api_key: int = 0,
-        request_api_version: int = 0,
-        correlation_id: int = 0,
-        client_id: str | None = "",
-    ) -> None:
-        self.request_api_key: int = request_api_key
-        self.request_api_version: int = request_api_version
-        self.correlation_id: int = correlation_id
-        self.client_id: str | None = client_id

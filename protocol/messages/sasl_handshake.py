@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage
 
 
-class SaslHandshakeRequest(RequestMessage):
+class SaslHandshakeRequest(RequestMessage, kw_only=True):
     """SaslHandshakeRequest: versions 0 to 1, never flexible."""
 
-    __slots__ = ("mechanism",)
+    mechanism: str = ""
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("mechanism", "string", (0, 32767), None, None, -1, "", False, True),
     )
@@ -21,18 +21,13 @@ class SaslHandshakeRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = None
     API_KEY: ClassVar[ApiKey] = ApiKey.SASL_HANDSHAKE
 
-    def __init__(
-        self,
-        *,
-        mechanism: str = "",
-    ) -> None:
-        self.mechanism: str = mechanism
 
-
-class SaslHandshakeResponse(ResponseMessage):
+class SaslHandshakeResponse(ResponseMessage, kw_only=True):
     """SaslHandshakeResponse: versions 0 to 1, never flexible."""
 
-    __slots__ = ("error_code", "mechanisms")
+    error_code: int = 0
+    mechanisms: list[str] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
         ("mechanisms", "[]string", (0, 32767), None, None, -1, (), False, True),
@@ -41,12 +36,3 @@ class SaslHandshakeResponse(ResponseMessage):
     VERSIONS: ClassVar[tuple[int, int]] = (0, 1)
     FLEXIBLE_FROM: ClassVar[int | None] = None
     API_KEY: ClassVar[ApiKey] = ApiKey.SASL_HANDSHAKE
-
-    def __init__(
-        self,
-        *,
-        error_code: int = 0,
-        mechanisms: Iterable[str] = (),
-    ) -> None:
-        self.error_code: int = error_code
-        self.mechanisms: list[str] = list(mechanisms)

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.message import FieldFacts, Message, Struct
 from barnabas.protocol.types import Part, ZERO_UUID
 
 
-class ShareGroupCurrentMemberAssignmentValue(Message):
+class ShareGroupCurrentMemberAssignmentValue(Message, kw_only=True):
     """ShareGroupCurrentMemberAssignmentValue: version 0, flexible from 0."""
 
-    __slots__ = ("member_epoch", "previous_member_epoch", "state", "assigned_partitions")
+    member_epoch: int = 0
+    previous_member_epoch: int = 0
+    state: int = 0
+    assigned_partitions: list[ShareGroupCurrentMemberAssignmentValue.TopicPartitions] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("member_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("previous_member_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -23,35 +26,13 @@ class ShareGroupCurrentMemberAssignmentValue(Message):
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = 0
 
-    class TopicPartitions(Struct):
+    class TopicPartitions(Struct, kw_only=True):
         """A struct of ShareGroupCurrentMemberAssignmentValue."""
 
-        __slots__ = ("topic_id", "partitions")
+        topic_id: bytes = ZERO_UUID
+        partitions: list[int] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_id", "uuid", (0, 32767), None, None, -1, ZERO_UUID, False, True),
             ("partitions", "[]int32", (0, 32767), None, None, -1, (), False, True),
-        )
-
-        def __init__(
-            self,
-            *,
-            topic_id: bytes = ZERO_UUID,
-            partitions: Iterable[int] = (),
-        ) -> None:
-            self.topic_id: bytes = topic_id
-            self.partitions: list[int] = list(partitions)
-
-    def __init__(
-        self,
-        *,
-        member_epoch: int = 0,
-        previous_member_epoch: int = 0,
-        state: int = 0,
-        assigned_partitions: Iterable[ShareGroupCurrentMemberAssignmentValue.TopicPartitions] = (),
-    ) -> None:
-        self.member_epoch: int = member_epoch
-        self.previous_member_epoch: int = previous_member_epoch
-        self.state: int = state
-        self.assigned_partitions: list[ShareGroupCurrentMemberAssignmentValue.TopicPartitions] = (
-            list(assigned_partitions)
         )

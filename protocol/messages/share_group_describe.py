@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
+
+import msgspec
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage, Struct
 from barnabas.protocol.types import Part, ZERO_UUID
 
 
-class ShareGroupDescribeRequest(RequestMessage):
+class ShareGroupDescribeRequest(RequestMessage, kw_only=True):
     """ShareGroupDescribeRequest: version 1, flexible from 0."""
 
-    __slots__ = ("group_ids", "include_authorized_operations")
+    group_ids: list[str] = []
+    include_authorized_operations: bool = False
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("group_ids", "[]string", (0, 32767), None, None, -1, (), False, True),
         ("include_authorized_operations", "bool", (0, 32767), None, None, -1, False, False, True),
@@ -23,20 +26,13 @@ class ShareGroupDescribeRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.SHARE_GROUP_DESCRIBE
 
-    def __init__(
-        self,
-        *,
-        group_ids: Iterable[str] = (),
-        include_authorized_operations: bool = False,
-    ) -> None:
-        self.group_ids: list[str] = list(group_ids)
-        self.include_authorized_operations: bool = include_authorized_operations
 
-
-class ShareGroupDescribeResponse(ResponseMessage):
+class ShareGroupDescribeResponse(ResponseMessage, kw_only=True):
     """ShareGroupDescribeResponse: version 1, flexible from 0."""
 
-    __slots__ = ("throttle_time_ms", "groups")
+    throttle_time_ms: int = 0
+    groups: list[ShareGroupDescribeResponse.DescribedGroup] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("groups", "[]DescribedGroup", (0, 32767), None, None, -1, (), False, True),
@@ -46,54 +42,39 @@ class ShareGroupDescribeResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.SHARE_GROUP_DESCRIBE
 
-    class TopicPartitions(Struct):
+    class TopicPartitions(Struct, kw_only=True):
         """A struct of ShareGroupDescribeResponse."""
 
-        __slots__ = ("topic_id", "topic_name", "partitions")
+        topic_id: bytes = ZERO_UUID
+        topic_name: str = ""
+        partitions: list[int] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_id", "uuid", (0, 32767), None, None, -1, ZERO_UUID, False, True),
             ("topic_name", "string", (0, 32767), None, None, -1, "", False, True),
             ("partitions", "[]int32", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            topic_id: bytes = ZERO_UUID,
-            topic_name: str = "",
-            partitions: Iterable[int] = (),
-        ) -> None:
-            self.topic_id: bytes = topic_id
-            self.topic_name: str = topic_name
-            self.partitions: list[int] = list(partitions)
-
-    class Assignment(Struct):
+    class Assignment(Struct, kw_only=True):
         """A struct of ShareGroupDescribeResponse."""
 
-        __slots__ = ("topic_partitions",)
+        topic_partitions: list[ShareGroupDescribeResponse.TopicPartitions] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_partitions", "[]TopicPartitions", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            topic_partitions: Iterable[ShareGroupDescribeResponse.TopicPartitions] = (),
-        ) -> None:
-            self.topic_partitions: list[ShareGroupDescribeResponse.TopicPartitions] = list(topic_partitions)
-
-    class Member(Struct):
+    class Member(Struct, kw_only=True):
         """A struct of ShareGroupDescribeResponse."""
 
-        __slots__ = (
-            "member_id",
-            "rack_id",
-            "member_epoch",
-            "client_id",
-            "client_host",
-            "subscribed_topic_names",
-            "assignment",
-        )
+        member_id: str = ""
+        rack_id: str | None = None
+        member_epoch: int = 0
+        client_id: str = ""
+        client_host: str = ""
+        subscribed_topic_names: list[str] = []
+        assignment: ShareGroupDescribeResponse.Assignment = msgspec.field(default_factory=lambda: ShareGroupDescribeResponse.Assignment())
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("member_id", "string", (0, 32767), None, None, -1, "", False, True),
             ("rack_id", "string", (0, 32767), (0, 32767), None, -1, None, False, True),
@@ -104,41 +85,19 @@ class ShareGroupDescribeResponse(ResponseMessage):
             ("assignment", "Assignment", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            member_id: str = "",
-            rack_id: str | None = None,
-            member_epoch: int = 0,
-            client_id: str = "",
-            client_host: str = "",
-            subscribed_topic_names: Iterable[str] = (),
-            assignment: ShareGroupDescribeResponse.Assignment | None = None,
-        ) -> None:
-            self.member_id: str = member_id
-            self.rack_id: str | None = rack_id
-            self.member_epoch: int = member_epoch
-            self.client_id: str = client_id
-            self.client_host: str = client_host
-            self.subscribed_topic_names: list[str] = list(subscribed_topic_names)
-            self.assignment: ShareGroupDescribeResponse.Assignment = (
-                ShareGroupDescribeResponse.Assignment() if assignment is None else assignment
-            )
-
-    class DescribedGroup(Struct):
+    class DescribedGroup(Struct, kw_only=True):
         """A struct of ShareGroupDescribeResponse."""
 
-        __slots__ = (
-            "error_code",
-            "error_message",
-            "group_id",
-            "group_state",
-            "group_epoch",
-            "assignment_epoch",
-            "assignor_name",
-            "members",
-            "authorized_operations",
-        )
+        error_code: int = 0
+        error_message: str | None = None
+        group_id: str = ""
+        group_state: str = ""
+        group_epoch: int = 0
+        assignment_epoch: int = 0
+        assignor_name: str = ""
+        members: list[ShareGroupDescribeResponse.Member] = []
+        authorized_operations: int = -2147483648
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
             ("error_message", "string", (0, 32767), (0, 32767), None, -1, None, False, True),
@@ -150,35 +109,3 @@ class ShareGroupDescribeResponse(ResponseMessage):
             ("members", "[]Member", (0, 32767), None, None, -1, (), False, True),
             ("authorized_operations", "int32", (0, 32767), None, None, -1, -2147483648, False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            error_code: int = 0,
-            error_message: str | None = None,
-            group_id: str = "",
-            group_state: str = "",
-            group_epoch: int = 0,
-            assignment_epoch: int = 0,
-            assignor_name: str = "",
-            members: Iterable[ShareGroupDescribeResponse.Member] = (),
-            authorized_operations: int = -2147483648,
-        ) -> None:
-            self.error_code: int = error_code
-            self.error_message: str | None = error_message
-            self.group_id: str = group_id
-            self.group_state: str = group_state
-            self.group_epoch: int = group_epoch
-            self.assignment_epoch: int = assignment_epoch
-            self.assignor_name: str = assignor_name
-            self.members: list[ShareGroupDescribeResponse.Member] = list(members)
-            self.authorized_operations: int = authorized_operations
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        groups: Iterable[ShareGroupDescribeResponse.DescribedGroup] = (),
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.groups: list[ShareGroupDescribeResponse.DescribedGroup] = list(groups)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
@@ -10,10 +9,15 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import Part, ZERO_UUID
 
 
-class ShareGroupHeartbeatRequest(RequestMessage):
+class ShareGroupHeartbeatRequest(RequestMessage, kw_only=True):
     """ShareGroupHeartbeatRequest: version 1, flexible from 0."""
 
-    __slots__ = ("group_id", "member_id", "member_epoch", "rack_id", "subscribed_topic_names")
+    group_id: str = ""
+    member_id: str = ""
+    member_epoch: int = 0
+    rack_id: str | None = None
+    subscribed_topic_names: list[str] | None = None
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("group_id", "string", (0, 32767), None, None, -1, "", False, True),
         ("member_id", "string", (0, 32767), None, None, -1, "", False, True),
@@ -26,36 +30,18 @@ class ShareGroupHeartbeatRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.SHARE_GROUP_HEARTBEAT
 
-    def __init__(
-        self,
-        *,
-        group_id: str = "",
-        member_id: str = "",
-        member_epoch: int = 0,
-        rack_id: str | None = None,
-        subscribed_topic_names: Iterable[str] | None = None,
-    ) -> None:
-        self.group_id: str = group_id
-        self.member_id: str = member_id
-        self.member_epoch: int = member_epoch
-        self.rack_id: str | None = rack_id
-        self.subscribed_topic_names: list[str] | None = (
-            None if subscribed_topic_names is None else list(subscribed_topic_names)
-        )
 
-
-class ShareGroupHeartbeatResponse(ResponseMessage):
+class ShareGroupHeartbeatResponse(ResponseMessage, kw_only=True):
     """ShareGroupHeartbeatResponse: version 1, flexible from 0."""
 
-    __slots__ = (
-        "throttle_time_ms",
-        "error_code",
-        "error_message",
-        "member_id",
-        "member_epoch",
-        "heartbeat_interval_ms",
-        "assignment",
-    )
+    throttle_time_ms: int = 0
+    error_code: int = 0
+    error_message: str | None = None
+    member_id: str | None = None
+    member_epoch: int = 0
+    heartbeat_interval_ms: int = 0
+    assignment: ShareGroupHeartbeatResponse.Assignment | None = None
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -70,54 +56,22 @@ class ShareGroupHeartbeatResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.SHARE_GROUP_HEARTBEAT
 
-    class TopicPartitions(Struct):
+    class TopicPartitions(Struct, kw_only=True):
         """A struct of ShareGroupHeartbeatResponse."""
 
-        __slots__ = ("topic_id", "partitions")
+        topic_id: bytes = ZERO_UUID
+        partitions: list[int] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_id", "uuid", (0, 32767), None, None, -1, ZERO_UUID, False, True),
             ("partitions", "[]int32", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            topic_id: bytes = ZERO_UUID,
-            partitions: Iterable[int] = (),
-        ) -> None:
-            self.topic_id: bytes = topic_id
-            self.partitions: list[int] = list(partitions)
-
-    class Assignment(Struct):
+    class Assignment(Struct, kw_only=True):
         """A struct of ShareGroupHeartbeatResponse."""
 
-        __slots__ = ("topic_partitions",)
+        topic_partitions: list[ShareGroupHeartbeatResponse.TopicPartitions] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_partitions", "[]TopicPartitions", (0, 32767), None, None, -1, (), False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            topic_partitions: Iterable[ShareGroupHeartbeatResponse.TopicPartitions] = (),
-        ) -> None:
-            self.topic_partitions: list[ShareGroupHeartbeatResponse.TopicPartitions] = list(topic_partitions)
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        error_code: int = 0,
-        error_message: str | None = None,
-        member_id: str | None = None,
-        member_epoch: int = 0,
-        heartbeat_interval_ms: int = 0,
-        assignment: ShareGroupHeartbeatResponse.Assignment | None = None,
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.error_code: int = error_code
-        self.error_message: str | None = error_message
-        self.member_id: str | None = member_id
-        self.member_epoch: int = member_epoch
-        self.heartbeat_interval_ms: int = heartbeat_interval_ms
-        self.assignment: ShareGroupHeartbeatResponse.Assignment | None = assignment

@@ -7,20 +7,14 @@ from typing import ClassVar
 from barnabas.protocol.message import FieldFacts, Message
 
 
-class ShareGroupMetadataKey(Message):
+class ShareGroupMetadataKey(Message, kw_only=True):
     """ShareGroupMetadataKey: version 0, never flexible."""
 
-    __slots__ = ("group_id",)
+    group_id: str = ""
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("group_id", "string", (0, 0), None, None, -1, "", False, True),
     )
     NAME: ClassVar[str] = "ShareGroupMetadataKey"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = None
-
-    def __init__(
-        self,
-        *,
-        group_id: str = "",
-    ) -> None:
-        self.group_id: str = group_id

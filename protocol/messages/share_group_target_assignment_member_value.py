@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.message import FieldFacts, Message, Struct
 from barnabas.protocol.types import Part, ZERO_UUID
 
 
-class ShareGroupTargetAssignmentMemberValue(Message):
+class ShareGroupTargetAssignmentMemberValue(Message, kw_only=True):
     """ShareGroupTargetAssignmentMemberValue: version 0, flexible from 0."""
 
-    __slots__ = ("topic_partitions",)
+    topic_partitions: list[ShareGroupTargetAssignmentMemberValue.TopicPartition] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("topic_partitions", "[]TopicPartition", (0, 32767), None, None, -1, (), False, True),
     )
@@ -20,27 +20,13 @@ class ShareGroupTargetAssignmentMemberValue(Message):
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = 0
 
-    class TopicPartition(Struct):
+    class TopicPartition(Struct, kw_only=True):
         """A struct of ShareGroupTargetAssignmentMemberValue."""
 
-        __slots__ = ("topic_id", "partitions")
+        topic_id: bytes = ZERO_UUID
+        partitions: list[int] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_id", "uuid", (0, 32767), None, None, -1, ZERO_UUID, False, True),
             ("partitions", "[]int32", (0, 32767), None, None, -1, (), False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            topic_id: bytes = ZERO_UUID,
-            partitions: Iterable[int] = (),
-        ) -> None:
-            self.topic_id: bytes = topic_id
-            self.partitions: list[int] = list(partitions)
-
-    def __init__(
-        self,
-        *,
-        topic_partitions: Iterable[ShareGroupTargetAssignmentMemberValue.TopicPartition] = (),
-    ) -> None:
-        self.topic_partitions: list[ShareGroupTargetAssignmentMemberValue.TopicPartition] = list(topic_partitions)

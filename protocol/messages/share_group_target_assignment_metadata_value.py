@@ -7,10 +7,12 @@ from typing import ClassVar
 from barnabas.protocol.message import FieldFacts, Message
 
 
-class ShareGroupTargetAssignmentMetadataValue(Message):
+class ShareGroupTargetAssignmentMetadataValue(Message, kw_only=True):
     """ShareGroupTargetAssignmentMetadataValue: version 0, flexible from 0."""
 
-    __slots__ = ("assignment_epoch", "assignment_timestamp")
+    assignment_epoch: int = 0
+    assignment_timestamp: int = 0
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("assignment_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("assignment_timestamp", "int64", (0, 32767), None, (0, 32767), 0, 0, True, True),
@@ -18,12 +20,3 @@ class ShareGroupTargetAssignmentMetadataValue(Message):
     NAME: ClassVar[str] = "ShareGroupTargetAssignmentMetadataValue"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = 0
-
-    def __init__(
-        self,
-        *,
-        assignment_epoch: int = 0,
-        assignment_timestamp: int = 0,
-    ) -> None:
-        self.assignment_epoch: int = assignment_epoch
-        self.assignment_timestamp: int = assignment_timestamp

@@ -8,10 +8,13 @@ from barnabas.protocol.message import FieldFacts, Message
 from barnabas.protocol.types import ZERO_UUID
 
 
-class ShareSnapshotKey(Message):
+class ShareSnapshotKey(Message, kw_only=True):
     """ShareSnapshotKey: version 0, never flexible."""
 
-    __slots__ = ("group_id", "topic_id", "partition")
+    group_id: str = ""
+    topic_id: bytes = ZERO_UUID
+    partition: int = 0
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("group_id", "string", (0, 0), None, None, -1, "", False, True),
         ("topic_id", "uuid", (0, 0), None, None, -1, ZERO_UUID, False, True),
@@ -20,14 +23,3 @@ class ShareSnapshotKey(Message):
     NAME: ClassVar[str] = "ShareSnapshotKey"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = None
-
-    def __init__(
-        self,
-        *,
-        group_id: str = "",
-        topic_id: bytes = ZERO_UUID,
-        partition: int = 0,
-    ) -> None:
-        self.group_id: str = group_id
-        self.topic_id: bytes = topic_id
-        self.partition: int = partition

@@ -8,20 +8,18 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage
 
 
-class StopReplicaRequest(RequestMessage):
+class StopReplicaRequest(RequestMessage, kw_only=True):
     """StopReplicaRequest: no longer in use."""
 
-    __slots__ = ()
     NAME: ClassVar[str] = "StopReplicaRequest"
     VERSIONS: ClassVar[tuple[int, int]] = (0, -1)
     FLEXIBLE_FROM: ClassVar[int | None] = None
     API_KEY: ClassVar[ApiKey] = ApiKey.STOP_REPLICA
 
 
-class StopReplicaResponse(ResponseMessage):
+class StopReplicaResponse(ResponseMessage, kw_only=True):
     """StopReplicaResponse: no longer in use."""
 
-    __slots__ = ()
     NAME: ClassVar[str] = "StopReplicaResponse"
     VERSIONS: ClassVar[tuple[int, int]] = (0, -1)
     FLEXIBLE_FROM: ClassVar[int | None] = None

@@ -2,23 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.message import FieldFacts, Message, Struct
 
 
-class StreamsGroupMetadataValue(Message):
+class StreamsGroupMetadataValue(Message, kw_only=True):
     """StreamsGroupMetadataValue: version 0, flexible from 0."""
 
-    __slots__ = (
-        "epoch",
-        "metadata_hash",
-        "validated_topology_epoch",
-        "last_assignment_configs",
-        "stored_description_topology_epoch",
-        "failed_description_topology_epoch",
-    )
+    epoch: int = 0
+    metadata_hash: int = 0
+    validated_topology_epoch: int = -1
+    last_assignment_configs: list[StreamsGroupMetadataValue.LastAssignmentConfig] | None = []
+    stored_description_topology_epoch: int = -1
+    failed_description_topology_epoch: int = -1
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("metadata_hash", "int64", (0, 32767), None, None, -1, 0, False, True),
@@ -31,39 +29,13 @@ class StreamsGroupMetadataValue(Message):
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = 0
 
-    class LastAssignmentConfig(Struct):
+    class LastAssignmentConfig(Struct, kw_only=True):
         """A struct of StreamsGroupMetadataValue."""
 
-        __slots__ = ("key", "value")
+        key: str = ""
+        value: str = ""
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("key", "string", (0, 32767), None, None, -1, "", False, True),
             ("value", "string", (0, 32767), None, None, -1, "", False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            key: str = "",
-            value: str = "",
-        ) -> None:
-            self.key: str = key
-            self.value: str = value
-
-    def __init__(
-        self,
-        *,
-        epoch: int = 0,
-        metadata_hash: int = 0,
-        validated_topology_epoch: int = -1,
-        last_assignment_configs: Iterable[StreamsGroupMetadataValue.LastAssignmentConfig] | None = (),
-        stored_description_topology_epoch: int = -1,
-        failed_description_topology_epoch: int = -1,
-    ) -> None:
-        self.epoch: int = epoch
-        self.metadata_hash: int = metadata_hash
-        self.validated_topology_epoch: int = validated_topology_epoch
-        self.last_assignment_configs: list[StreamsGroupMetadataValue.LastAssignmentConfig] | None = (
-            None if last_assignment_configs is None else list(last_assignment_configs)
-        )
-        self.stored_description_topology_epoch: int = stored_description_topology_epoch
-        self.failed_description_topology_epoch: int = failed_description_topology_epoch

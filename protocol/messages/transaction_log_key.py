@@ -7,20 +7,14 @@ from typing import ClassVar
 from barnabas.protocol.message import FieldFacts, Message
 
 
-class TransactionLogKey(Message):
+class TransactionLogKey(Message, kw_only=True):
     """TransactionLogKey: version 0, never flexible."""
 
-    __slots__ = ("transactional_id",)
+    transactional_id: str = ""
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("transactional_id", "string", (0, 0), None, None, -1, "", False, True),
     )
     NAME: ClassVar[str] = "TransactionLogKey"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = None
-
-    def __init__(
-        self,
-        *,
-        transactional_id: str = "",
-    ) -> None:
-        self.transactional_id: str = transactional_id

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
@@ -10,19 +9,18 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import Part, ZERO_UUID
 
 
-class TxnOffsetCommitRequest(RequestMessage):
+class TxnOffsetCommitRequest(RequestMessage, kw_only=True):
     """TxnOffsetCommitRequest: versions 0 to 6, flexible from 3."""
 
-    __slots__ = (
-        "transactional_id",
-        "group_id",
-        "producer_id",
-        "producer_epoch",
-        "generation_id_or_member_epoch",
-        "member_id",
-        "group_instance_id",
-        "topics",
-    )
+    transactional_id: str = ""
+    group_id: str = ""
+    producer_id: int = 0
+    producer_epoch: int = 0
+    generation_id_or_member_epoch: int = -1
+    member_id: str = ""
+    group_instance_id: str | None = None
+    topics: list[TxnOffsetCommitRequest.TxnOffsetCommitRequestTopic] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("transactional_id", "string", (0, 32767), None, None, -1, "", False, True),
         ("group_id", "string", (0, 32767), None, None, -1, "", False, True),
@@ -38,10 +36,14 @@ class TxnOffsetCommitRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 3
     API_KEY: ClassVar[ApiKey] = ApiKey.TXN_OFFSET_COMMIT
 
-    class TxnOffsetCommitRequestPartition(Struct):
+    class TxnOffsetCommitRequestPartition(Struct, kw_only=True):
         """A struct of TxnOffsetCommitRequest."""
 
-        __slots__ = ("partition_index", "committed_offset", "committed_leader_epoch", "committed_metadata")
+        partition_index: int = 0
+        committed_offset: int = 0
+        committed_leader_epoch: int = -1
+        committed_metadata: str | None = ""
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("committed_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
@@ -49,66 +51,26 @@ class TxnOffsetCommitRequest(RequestMessage):
             ("committed_metadata", "string", (0, 32767), (0, 32767), None, -1, "", False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition_index: int = 0,
-            committed_offset: int = 0,
-            committed_leader_epoch: int = -1,
-            committed_metadata: str | None = "",
-        ) -> None:
-            self.partition_index: int = partition_index
-            self.committed_offset: int = committed_offset
-            self.committed_leader_epoch: int = committed_leader_epoch
-            self.committed_metadata: str | None = committed_metadata
-
-    class TxnOffsetCommitRequestTopic(Struct):
+    class TxnOffsetCommitRequestTopic(Struct, kw_only=True):
         """A struct of TxnOffsetCommitRequest."""
 
-        __slots__ = ("name", "topic_id", "partitions")
+        name: str = ""
+        topic_id: bytes = ZERO_UUID
+        partitions: list[TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 5), None, None, -1, "", True, True),
             ("topic_id", "uuid", (6, 32767), None, None, -1, ZERO_UUID, True, True),
             ("partitions", "[]TxnOffsetCommitRequestPartition", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            topic_id: bytes = ZERO_UUID,
-            partitions: Iterable[TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition] = (),
-        ) -> None:
-            self.name: str = name
-            self.topic_id: bytes = topic_id
-            self.partitions: list[TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition] = list(partitions)
 
-    def __init__(
-        self,
-        *,
-        transactional_id: str = "",
-        group_id: str = "",
-        producer_id: int = 0,
-        producer_epoch: int = 0,
-        generation_id_or_member_epoch: int = -1,
-        member_id: str = "",
-        group_instance_id: str | None = None,
-        topics: Iterable[TxnOffsetCommitRequest.TxnOffsetCommitRequestTopic] = (),
-    ) -> None:
-        self.transactional_id: str = transactional_id
-        self.group_id: str = group_id
-        self.producer_id: int = producer_id
-        self.producer_epoch: int = producer_epoch
-        self.generation_id_or_member_epoch: int = generation_id_or_member_epoch
-        self.member_id: str = member_id
-        self.group_instance_id: str | None = group_instance_id
-        self.topics: list[TxnOffsetCommitRequest.TxnOffsetCommitRequestTopic] = list(topics)
-
-
-class TxnOffsetCommitResponse(ResponseMessage):
+class TxnOffsetCommitResponse(ResponseMessage, kw_only=True):
     """TxnOffsetCommitResponse: versions 0 to 6, flexible from 3."""
 
-    __slots__ = ("throttle_time_ms", "topics")
+    throttle_time_ms: int = 0
+    topics: list[TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("topics", "[]TxnOffsetCommitResponseTopic", (0, 32767), None, None, -1, (), False, True),
@@ -118,50 +80,26 @@ class TxnOffsetCommitResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 3
     API_KEY: ClassVar[ApiKey] = ApiKey.TXN_OFFSET_COMMIT
 
-    class TxnOffsetCommitResponsePartition(Struct):
+    class TxnOffsetCommitResponsePartition(Struct, kw_only=True):
         """A struct of TxnOffsetCommitResponse."""
 
-        __slots__ = ("partition_index", "error_code")
+        partition_index: int = 0
+        error_code: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition_index: int = 0,
-            error_code: int = 0,
-        ) -> None:
-            self.partition_index: int = partition_index
-            self.error_code: int = error_code
-
-    class TxnOffsetCommitResponseTopic(Struct):
+    class TxnOffsetCommitResponseTopic(Struct, kw_only=True):
         """A struct of TxnOffsetCommitResponse."""
 
-        __slots__ = ("name", "topic_id", "partitions")
+        name: str = ""
+        topic_id: bytes = ZERO_UUID
+        partitions: list[TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 5), None, None, -1, "", True, True),
             ("topic_id", "uuid", (6, 32767), None, None, -1, ZERO_UUID, True, True),
             ("partitions", "[]TxnOffsetCommitResponsePartition", (0, 32767), None, None, -1, (), False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            topic_id: bytes = ZERO_UUID,
-            partitions: Iterable[TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition] = (),
-        ) -> None:
-            self.name: str = name
-            self.topic_id: bytes = topic_id
-            self.partitions: list[TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition] = list(partitions)
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        topics: Iterable[TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic] = (),
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.topics: list[TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic] = list(topics)

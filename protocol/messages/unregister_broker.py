@@ -8,10 +8,11 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage
 
 
-class UnregisterBrokerRequest(RequestMessage):
+class UnregisterBrokerRequest(RequestMessage, kw_only=True):
     """UnregisterBrokerRequest: version 0, flexible from 0."""
 
-    __slots__ = ("broker_id",)
+    broker_id: int = 0
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("broker_id", "int32", (0, 32767), None, None, -1, 0, False, True),
     )
@@ -20,18 +21,14 @@ class UnregisterBrokerRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.UNREGISTER_BROKER
 
-    def __init__(
-        self,
-        *,
-        broker_id: int = 0,
-    ) -> None:
-        self.broker_id: int = broker_id
 
-
-class UnregisterBrokerResponse(ResponseMessage):
+class UnregisterBrokerResponse(ResponseMessage, kw_only=True):
     """UnregisterBrokerResponse: version 0, flexible from 0."""
 
-    __slots__ = ("throttle_time_ms", "error_code", "error_message")
+    throttle_time_ms: int = 0
+    error_code: int = 0
+    error_message: str | None = ""
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -41,14 +38,3 @@ class UnregisterBrokerResponse(ResponseMessage):
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.UNREGISTER_BROKER
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        error_code: int = 0,
-        error_message: str | None = "",
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.error_code: int = error_code
-        self.error_message: str | None = error_message

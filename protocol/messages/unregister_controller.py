@@ -8,10 +8,11 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage
 
 
-class UnregisterControllerRequest(RequestMessage):
+class UnregisterControllerRequest(RequestMessage, kw_only=True):
     """UnregisterControllerRequest: version 0, flexible from 0."""
 
-    __slots__ = ("controller_id",)
+    controller_id: int = 0
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("controller_id", "int32", (0, 32767), None, None, -1, 0, False, True),
     )
@@ -20,18 +21,14 @@ class UnregisterControllerRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.UNREGISTER_CONTROLLER
 
-    def __init__(
-        self,
-        *,
-        controller_id: int = 0,
-    ) -> None:
-        self.controller_id: int = controller_id
 
-
-class UnregisterControllerResponse(ResponseMessage):
+class UnregisterControllerResponse(ResponseMessage, kw_only=True):
     """UnregisterControllerResponse: version 0, flexible from 0."""
 
-    __slots__ = ("throttle_time_ms", "error_code", "error_message")
+    throttle_time_ms: int = 0
+    error_code: int = 0
+    error_message: str | None = ""
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -41,14 +38,3 @@ class UnregisterControllerResponse(ResponseMessage):
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.UNREGISTER_CONTROLLER
-
-    def __init__(
-        self,
-        *,
-        throttle_time_ms: int = 0,
-        error_code: int = 0,
-        error_message: str | None = "",
-    ) -> None:
-        self.throttle_time_ms: int = throttle_time_ms
-        self.error_code: int = error_code
-        self.error_message: str | None = error_message

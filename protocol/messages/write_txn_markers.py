@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
@@ -10,10 +9,11 @@ from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessag
 from barnabas.protocol.types import Part
 
 
-class WriteTxnMarkersRequest(RequestMessage):
+class WriteTxnMarkersRequest(RequestMessage, kw_only=True):
     """WriteTxnMarkersRequest: versions 1 to 2, flexible from 1."""
 
-    __slots__ = ("markers",)
+    markers: list[WriteTxnMarkersRequest.WritableTxnMarker] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("markers", "[]WritableTxnMarker", (0, 32767), None, None, -1, (), False, True),
     )
@@ -22,35 +22,27 @@ class WriteTxnMarkersRequest(RequestMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 1
     API_KEY: ClassVar[ApiKey] = ApiKey.WRITE_TXN_MARKERS
 
-    class WritableTxnMarkerTopic(Struct):
+    class WritableTxnMarkerTopic(Struct, kw_only=True):
         """A struct of WriteTxnMarkersRequest."""
 
-        __slots__ = ("name", "partition_indexes")
+        name: str = ""
+        partition_indexes: list[int] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), None, None, -1, "", False, True),
             ("partition_indexes", "[]int32", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            partition_indexes: Iterable[int] = (),
-        ) -> None:
-            self.name: str = name
-            self.partition_indexes: list[int] = list(partition_indexes)
-
-    class WritableTxnMarker(Struct):
+    class WritableTxnMarker(Struct, kw_only=True):
         """A struct of WriteTxnMarkersRequest."""
 
-        __slots__ = (
-            "producer_id",
-            "producer_epoch",
-            "transaction_result",
-            "topics",
-            "coordinator_epoch",
-            "transaction_version",
-        )
+        producer_id: int = 0
+        producer_epoch: int = 0
+        transaction_result: bool = False
+        topics: list[WriteTxnMarkersRequest.WritableTxnMarkerTopic] = []
+        coordinator_epoch: int = 0
+        transaction_version: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("producer_id", "int64", (0, 32767), None, None, -1, 0, False, True),
             ("producer_epoch", "int16", (0, 32767), None, None, -1, 0, False, True),
@@ -60,35 +52,12 @@ class WriteTxnMarkersRequest(RequestMessage):
             ("transaction_version", "int8", (2, 32767), None, None, -1, 0, True, True),
         )
 
-        def __init__(
-            self,
-            *,
-            producer_id: int = 0,
-            producer_epoch: int = 0,
-            transaction_result: bool = False,
-            topics: Iterable[WriteTxnMarkersRequest.WritableTxnMarkerTopic] = (),
-            coordinator_epoch: int = 0,
-            transaction_version: int = 0,
-        ) -> None:
-            self.producer_id: int = producer_id
-            self.producer_epoch: int = producer_epoch
-            self.transaction_result: bool = transaction_result
-            self.topics: list[WriteTxnMarkersRequest.WritableTxnMarkerTopic] = list(topics)
-            self.coordinator_epoch: int = coordinator_epoch
-            self.transaction_version: int = transaction_version
 
-    def __init__(
-        self,
-        *,
-        markers: Iterable[WriteTxnMarkersRequest.WritableTxnMarker] = (),
-    ) -> None:
-        self.markers: list[WriteTxnMarkersRequest.WritableTxnMarker] = list(markers)
-
-
-class WriteTxnMarkersResponse(ResponseMessage):
+class WriteTxnMarkersResponse(ResponseMessage, kw_only=True):
     """WriteTxnMarkersResponse: versions 1 to 2, flexible from 1."""
 
-    __slots__ = ("markers",)
+    markers: list[WriteTxnMarkersResponse.WritableTxnMarkerResult] = []
+
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("markers", "[]WritableTxnMarkerResult", (0, 32767), None, None, -1, (), False, True),
     )
@@ -97,63 +66,35 @@ class WriteTxnMarkersResponse(ResponseMessage):
     FLEXIBLE_FROM: ClassVar[int | None] = 1
     API_KEY: ClassVar[ApiKey] = ApiKey.WRITE_TXN_MARKERS
 
-    class WritableTxnMarkerPartitionResult(Struct):
+    class WritableTxnMarkerPartitionResult(Struct, kw_only=True):
         """A struct of WriteTxnMarkersResponse."""
 
-        __slots__ = ("partition_index", "error_code")
+        partition_index: int = 0
+        error_code: int = 0
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            partition_index: int = 0,
-            error_code: int = 0,
-        ) -> None:
-            self.partition_index: int = partition_index
-            self.error_code: int = error_code
-
-    class WritableTxnMarkerTopicResult(Struct):
+    class WritableTxnMarkerTopicResult(Struct, kw_only=True):
         """A struct of WriteTxnMarkersResponse."""
 
-        __slots__ = ("name", "partitions")
+        name: str = ""
+        partitions: list[WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), None, None, -1, "", False, True),
             ("partitions", "[]WritableTxnMarkerPartitionResult", (0, 32767), None, None, -1, (), False, True),
         )
 
-        def __init__(
-            self,
-            *,
-            name: str = "",
-            partitions: Iterable[WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult] = (),
-        ) -> None:
-            self.name: str = name
-            self.partitions: list[WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult] = list(partitions)
-
-    class WritableTxnMarkerResult(Struct):
+    class WritableTxnMarkerResult(Struct, kw_only=True):
         """A struct of WriteTxnMarkersResponse."""
 
-        __slots__ = ("producer_id", "topics")
+        producer_id: int = 0
+        topics: list[WriteTxnMarkersResponse.WritableTxnMarkerTopicResult] = []
+
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("producer_id", "int64", (0, 32767), None, None, -1, 0, False, True),
             ("topics", "[]WritableTxnMarkerTopicResult", (0, 32767), None, None, -1, (), False, True),
         )
-
-        def __init__(
-            self,
-            *,
-            producer_id: int = 0,
-            topics: Iterable[WriteTxnMarkersResponse.WritableTxnMarkerTopicResult] = (),
-        ) -> None:
-            self.producer_id: int = producer_id
-            self.topics: list[WriteTxnMarkersResponse.WritableTxnMarkerTopicResult] = list(topics)
-
-    def __init__(
-        self,
-        *,
-        markers: Iterable[WriteTxnMarkersResponse.WritableTxnMarkerResult] = (),
-    ) -> None:
-        self.markers: list[WriteTxnMarkersResponse.WritableTxnMarkerResult] = list(markers)

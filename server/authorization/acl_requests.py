@@ -53,4 +53,4 @@ def describe_acls(acls: AclsImage, request: DescribeAclsRequest, *, are_checked:
                 principal=acl.principal, host=acl.host, operation=acl.operation, permission_type=acl.permission
             )
         )
-    return DescribeAclsResponse(error_message=None, resources=found.values())
+    return DescribeAclsResponse(error_message=None, resources=list(found.values()))

@@ -348,7 +348,7 @@ class MovingGroup(FakeGroup):
         if topics != self._told or body.subscribed_topic_names is not None:
             self._told = topics
             parts = [
-                new.TopicPartitions(topic_id=topic_id_of(name), partitions=range(count))
+                new.TopicPartitions(topic_id=topic_id_of(name), partitions=list(range(count)))
                 for name, count in topics.items()
             ]
             assignment = new.Assignment(topic_partitions=parts)

@@ -130,7 +130,7 @@ class FakeSession:
         for topic in body.topics:
             self.topics.setdefault((topic.topic, topic.topic_id), {}).update({p.partition: p for p in topic.partitions})
         topics = [
-            FetchRequest.FetchTopic(topic=name, topic_id=topic_id, partitions=wanted.values())
+            FetchRequest.FetchTopic(topic=name, topic_id=topic_id, partitions=list(wanted.values()))
             for (name, topic_id), wanted in self.topics.items()
         ]
         return FetchRequest(max_wait_ms=body.max_wait_ms, rack_id=body.rack_id, topics=topics)

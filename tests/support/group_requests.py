@@ -22,7 +22,7 @@ Protocols = Mapping[str, bytes] | Iterable[tuple[str, bytes]]
 
 def subscription(*topics: str) -> bytes:
     """What a consumer says in JoinGroup: the topics that it reads."""
-    return b"\0\0" + encode(ConsumerProtocolSubscription(topics=topics), 0)
+    return b"\0\0" + encode(ConsumerProtocolSubscription(topics=list(topics)), 0)
 
 
 def join(

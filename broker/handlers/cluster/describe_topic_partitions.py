@@ -100,10 +100,10 @@ class _Page:
             partition_index=partition.index,
             leader_id=self._view.leader(partition),
             leader_epoch=partition.leader_epoch,
-            replica_nodes=partition.replicas,
-            isr_nodes=partition.isr,
-            eligible_leader_replicas=partition.elr,
-            last_known_elr=partition.last_known_elr,
+            replica_nodes=list(partition.replicas),
+            isr_nodes=list(partition.isr),
+            eligible_leader_replicas=list(partition.elr),
+            last_known_elr=list(partition.last_known_elr),
             offline_replicas=self._view.offline_replicas(partition),
         )
 

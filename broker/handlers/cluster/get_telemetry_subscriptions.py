@@ -50,10 +50,10 @@ class GetTelemetrySubscriptionsHandler:
             GetTelemetrySubscriptionsResponse(
                 client_instance_id=instance_id,
                 subscription_id=session.subscription_id,
-                accepted_compression_types=_BY_PREFERENCE,
+                accepted_compression_types=list(_BY_PREFERENCE),
                 push_interval_ms=session.wanted.interval_ms,
                 telemetry_max_bytes=self._clients.max_bytes,
                 delta_temporality=True,
-                requested_metrics=session.wanted.metrics,
+                requested_metrics=list(session.wanted.metrics),
             )
         )

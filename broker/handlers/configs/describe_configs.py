@@ -264,7 +264,7 @@ def _entry(
             for synonym, text, source in places
         ]
         if synonyms
-        else (),
+        else [],
         config_type=config_type,
         documentation=None,
     )

@@ -111,8 +111,8 @@ def current_record(group_id: str, member: ConsumerMember) -> Record:
             member_epoch=member.epoch,
             previous_member_epoch=member.previous_epoch,
             state=member.state,
-            assigned_partitions=_owned_to_record(member.assigned),
-            partitions_pending_revocation=_owned_to_record(member.revoking),
+            assigned_partitions=list(_owned_to_record(member.assigned)),
+            partitions_pending_revocation=list(_owned_to_record(member.revoking)),
         ),
     )
 

@@ -18,13 +18,17 @@ from group_requests import heartbeat, join, leave, subscription, sync
 
 def wish(topic: Topic, *partitions: int) -> dict[str, bytes]:
     """The protocols of a consumer that owns these."""
-    has = [ConsumerProtocolSubscription.TopicPartition(topic=topic.name, partitions=partitions)] if partitions else []
+    has = (
+        [ConsumerProtocolSubscription.TopicPartition(topic=topic.name, partitions=list(partitions))]
+        if partitions
+        else []
+    )
     message = ConsumerProtocolSubscription(topics=[topic.name], owned_partitions=has)
     return {"range": b"\0\1" + encode(message, 1)}
 
 
 def assigned(topic: Topic, partitions: Sequence[int]) -> bytes:
-    part = ConsumerProtocolAssignment.TopicPartition(topic=topic.name, partitions=partitions)
+    part = ConsumerProtocolAssignment.TopicPartition(topic=topic.name, partitions=list(partitions))
     return b"\0\1" + encode(ConsumerProtocolAssignment(assigned_partitions=[part]), 1)
 
 

@@ -35,7 +35,9 @@ def alter(talk: Talk, version: int, name: str, *plans: Plan, allow: bool = True,
 
 
 def listing(name: str, *indexes: int) -> ListPartitionReassignmentsRequest:
-    topic = ListPartitionReassignmentsRequest.ListPartitionReassignmentsTopics(name=name, partition_indexes=indexes)
+    topic = ListPartitionReassignmentsRequest.ListPartitionReassignmentsTopics(
+        name=name, partition_indexes=list(indexes)
+    )
     return ListPartitionReassignmentsRequest(timeout_ms=10_000, topics=[topic])
 
 

@@ -42,7 +42,7 @@ def creatable(
 
 def create(talk: Talk, version: int, *topics: Creatable, validate_only: bool = False, timeout_ms: int = 10_000) -> Any:
     """Create, and say what came of it."""
-    request = CreateTopicsRequest(topics=topics, validate_only=validate_only, timeout_ms=timeout_ms)
+    request = CreateTopicsRequest(topics=list(topics), validate_only=validate_only, timeout_ms=timeout_ms)
     return talk.ask(request, version)
 
 
@@ -291,7 +291,7 @@ def timeouts(talk: Talk, version: int) -> None:
 
 
 def by_names(*names: str, timeout_ms: int = 10_000) -> DeleteTopicsRequest:
-    return DeleteTopicsRequest(topic_names=names, timeout_ms=timeout_ms)
+    return DeleteTopicsRequest(topic_names=list(names), timeout_ms=timeout_ms)
 
 
 def by_both(*topics: tuple[str | None, bytes]) -> DeleteTopicsRequest:

@@ -20,7 +20,7 @@ JOIN: Mapping[str, Any] = {"member_epoch": 0, "rebalance_timeout_ms": 30_000, "t
 
 def owned(topic: Topic, partitions: Iterable[int]) -> list[ConsumerGroupHeartbeatRequest.TopicPartitions]:
     """What a member says that it owns."""
-    return [ConsumerGroupHeartbeatRequest.TopicPartitions(topic_id=topic.id, partitions=partitions)]
+    return [ConsumerGroupHeartbeatRequest.TopicPartitions(topic_id=topic.id, partitions=list(partitions))]
 
 
 def new_group(talk: Talk, suffix: str = "") -> Group:

@@ -153,7 +153,7 @@ class Talk:
             num_partitions=-1,
             replication_factor=-1,
             assignments=[
-                CreateTopicsRequest.CreatableReplicaAssignment(partition_index=index, broker_ids=replicas)
+                CreateTopicsRequest.CreatableReplicaAssignment(partition_index=index, broker_ids=list(replicas))
                 for index in range(partitions)
             ],
             configs=[CreateTopicsRequest.CreatableTopicConfig(name=n, value=v) for n, v in (configs or {}).items()],

@@ -14,7 +14,7 @@ LATEST, EARLIEST = -1, -2
 
 
 def asked(broker: BrokerHarness, *topics: Topic, version: int = 9) -> Any:
-    request = FakeRequest(ListOffsetsRequest(replica_id=-1, topics=topics), version)
+    request = FakeRequest(ListOffsetsRequest(replica_id=-1, topics=list(topics)), version)
     broker.list_offsets_handler.handle(request)  # type: ignore[arg-type]
     return request.response.topics
 

@@ -22,7 +22,7 @@ def harness(**config: object) -> ControllerHarness:
 
 
 def elect(cluster: ControllerHarness, kind: int, *partitions: int) -> dict[int, int]:
-    topics = [ElectLeadersRequest.TopicPartitions(topic="t", partitions=partitions)] if partitions else None
+    topics = [ElectLeadersRequest.TopicPartitions(topic="t", partitions=list(partitions))] if partitions else None
     response = cluster.request(ElectLeadersRequest(election_type=kind, topic_partitions=topics))
     return {
         result.partition_id: result.error_code

@@ -40,7 +40,7 @@ def assigned(name: str, *replicas: list[int], **fields: Any) -> Topic:
 
 
 def create(cluster: ControllerHarness, *topics: Topic, **fields: Any) -> list[tuple[str, ErrorCode, str | None]]:
-    response = cluster.request(CreateTopicsRequest(topics=topics, **fields))
+    response = cluster.request(CreateTopicsRequest(topics=list(topics), **fields))
     return [(result.name, ErrorCode(result.error_code), result.error_message) for result in response.topics]
 
 

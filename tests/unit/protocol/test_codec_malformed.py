@@ -71,7 +71,7 @@ def test_random_bytes_and_damaged_messages_raise_nothing_else(cases: Cases, make
 def test_huge_lengths_allocate_nothing(filler: bytes, cases: Cases) -> None:
     data = filler * (60 // len(filler))
     for cls, version in cases:
-        try_decode(cls, version, b"")  # the first error of a codec takes memory, to explain all later ones
+        try_decode(cls, version, b"")  # compiling a codec takes memory
     tracemalloc.start()
     try:
         for cls, version in cases:

@@ -52,8 +52,7 @@ def test_importing_the_protocol_imports_no_message() -> None:
     assert package == ["__future__", "barnabas", "barnabas.protocol"]
     loaded = set(names)
     assert {name for name in loaded if name.startswith("barnabas.protocol.messages.")} == {
-        "barnabas.protocol.messages.first_codecs",
-        "barnabas.protocol.messages.index",
+        "barnabas.protocol.messages.index"
     }
     assert not {name for name in loaded if not name.startswith("barnabas.protocol")}
     assert "barnabas.protocol.schema" not in loaded

@@ -29,7 +29,7 @@ def h() -> GroupHarness:
 
 
 def listed(h: GroupHarness, *, states: tuple[str, ...] = (), types: tuple[str, ...] = ()) -> dict[str, str]:
-    request = ListGroupsRequest(states_filter=states, types_filter=types)
+    request = ListGroupsRequest(states_filter=list(states), types_filter=list(types))
     return {group.group_id: group.group_state for group in h.ask(request).response}
 
 

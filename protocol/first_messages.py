@@ -1,19 +1,15 @@
-"""Writes `messages/first_codecs.py`: `python -m barnabas.protocol.precompile`.
+"""The messages of every start. A process that forks nodes compiles their codecs once, for all of them.
 
-Python compiles that module when it is installed. A starting process then need not compile the codecs of its first
-messages. That would take a tenth of the time until a node has its first record.
+That saves each node about 70 ms of CPU.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from pathlib import Path
+from collections.abc import Sequence
 from typing import Final
 
 from barnabas.protocol import broker_load
-from barnabas.protocol.decoder import write_decoder
-from barnabas.protocol.encoder import write_encoder
-from barnabas.protocol.message import Message, Struct
+from barnabas.protocol.message import Message
 from barnabas.protocol.messages import (
     allocate_producer_ids,
     api_versions,
@@ -74,36 +70,3 @@ FIRST_MESSAGES: Final[Sequence[tuple[type[Message], int]]] = (
 
 The versions are the ones that our own client and librdkafka negotiate.
 """
-HEAD: Final = '''"""The codecs that every start needs. Written by barnabas.protocol.precompile: do not edit."""
-
-# mypy: ignore-errors
-
-FIRST_CODECS = {}
-"""By title: the code, and the names of the structs that it makes; the message itself has none."""
-'''
-
-
-def module_text() -> str:
-    """The text of `first_codecs.py`."""
-    return "\n\n".join([HEAD, *_functions()]) + "\n"
-
-
-def _functions() -> Iterator[str]:
-    for message, version in FIRST_MESSAGES:
-        for write in (write_decoder, write_encoder):
-            source = write(message, version)
-            structs = {
-                name: "" if value is message else value.__name__
-                for name, value in source.names.items()
-                if isinstance(value, type) and issubclass(value, Struct)
-            }
-            yield f"{source.text}\n\n\nFIRST_CODECS[{source.title!r}] = run.__code__, {structs}"
-
-
-def main() -> None:
-    """Rewrite the module."""
-    (Path(__file__).parent / "messages" / "first_codecs.py").write_text(module_text(), "utf-8")
-
-
-if __name__ == "__main__":
-    main()
