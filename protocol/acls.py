@@ -7,10 +7,9 @@ allows the user billing to read the topic orders, from every host.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final
-
-from barnabas.protocol.dataclass import dataclass
 
 ANYTHING: Final = "*"
 """As the name of a literal pattern: every resource of its type. As a host: every host."""
