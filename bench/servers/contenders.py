@@ -1,0 +1,94 @@
+"""The programs that are compared, and the commands that format and run their nodes."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import tempfile
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "tests" / "support"))
+
+import apache_kafka  # noqa: E402
+
+BARNABAS, PURE, KAFKA, LIMIT = "Barnabas", "without C", "Kafka", "limit"
+JVM = (
+    "-Xms1g",
+    "-Xmx1g",
+    "-server",
+    "-XX:+UseG1GC",
+    "-XX:MaxGCPauseMillis=20",
+    "-XX:InitiatingHeapOccupancyPercent=35",
+    "-XX:+ExplicitGCInvokesConcurrent",
+    "-XX:MaxInlineLevel=15",
+    "-Djava.awt.headless=true",
+)
+"""The options that Kafka's own start script gives to Java."""
+JVM_WARM_SECONDS = 10.0
+
+
+@dataclass(frozen=True, slots=True)
+class Contender:
+    """A server program. `run` is followed by a properties file, and `format` by the options that both systems share."""
+
+    name: str
+    version: str
+    run: Sequence[str]
+    format: Sequence[str] = ()
+    environment: Mapping[str, str] = field(default_factory=dict)
+    settings: Mapping[str, str] = field(default_factory=dict)
+    least_warm_seconds: float = 0.0
+    """A JVM can rest on a plateau before it compiles again, so its first steady seconds prove nothing."""
+
+
+def barnabas(name: str = BARNABAS, scripts: Path = Path(sys.executable).parent, *, pure: bool = False) -> Contender:
+    """The Barnabas whose command is in the folder `scripts`."""
+    command = str(scripts / "barnabas")
+    environment = {"BARNABAS_PURE_PYTHON": "1"} if pure else {}
+    version = _output("env", *(f"{key}={value}" for key, value in environment.items()), command, "--version")
+    return Contender(name, version, (command, "server", "--config"), (command, "format"), environment)
+
+
+def barnabas_at(commit: str) -> Contender:
+    """Another commit of Barnabas. It is installed once, with its own dependencies, under `.barnabas/`."""
+    full = _output("git", "-C", ROOT, "rev-parse", "--verify", f"{commit}^{{commit}}")
+    home = ROOT / ".barnabas" / f"bench-{full[:12]}"
+    if not (home / "installed").exists():
+        with tempfile.TemporaryDirectory(prefix="bench-commit-") as source:
+            _output("git", "clone", "--quiet", "--shared", "--no-checkout", ROOT, source)
+            _output("git", "-C", source, "checkout", "--quiet", "--detach", full)
+            _output(sys.executable, "-m", "venv", "--clear", home)
+            _output(home / "bin" / "python", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", source)
+        (home / "installed").touch()
+    return barnabas(full[:7], home / "bin")
+
+
+def kafka_missing() -> str | None:
+    """What this machine lacks to run Apache Kafka, or None."""
+    return apache_kafka.missing()
+
+
+def kafka() -> Contender:
+    """Apache Kafka. Maven fetches its jars the first time."""
+    java = _output("java", "--version").split()[1]
+    return Contender(
+        KAFKA,
+        f"Apache Kafka {apache_kafka.RELEASE} on Java {java}",
+        apache_kafka.java("kafka.Kafka", jvm=JVM, log_level="INFO"),
+        apache_kafka.java("kafka.tools.StorageTool", "format", log_level="ERROR"),
+        # By default, Kafka removes no deleted topic from the disk in its first 30 seconds.
+        settings={**apache_kafka.PATIENT, "log.initial.task.delay.ms": "1000"},
+        least_warm_seconds=JVM_WARM_SECONDS,
+    )
+
+
+def limit() -> Contender:
+    """A Python server that does as little as a client allows."""
+    return Contender(LIMIT, "bench/servers/limit.py", (sys.executable, str(Path(__file__).with_name("limit.py"))))
+
+
+def _output(*command: str | Path) -> str:
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()

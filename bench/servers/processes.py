@@ -1,0 +1,36 @@
+"""What Linux knows about a process: its CPU time and its memory."""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import time
+from pathlib import Path
+
+_LIBC = ctypes.CDLL(None)
+
+
+def cpu_of(pid: int) -> float:
+    """Seconds of user and system time, of all threads. /proc counts in steps of 10 ms, too coarse for short turns."""
+    clock = ctypes.c_int()
+    if _LIBC.clock_getcpuclockid(pid, ctypes.byref(clock)):
+        raise ProcessLookupError(f"process {pid} is gone")
+    return time.clock_gettime(clock.value)
+
+
+def compiler_cpu_of(pid: int) -> float:
+    """Seconds that a JVM's just-in-time compilers have used. Other processes have no such threads."""
+    nanoseconds = 0
+    for thread in Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has just ended
+            if "CompilerThre" in (thread / "comm").read_text():
+                nanoseconds += int((thread / "schedstat").read_text().split()[0])
+    return nanoseconds / 1e9
+
+
+def rss_of(pid: int) -> float:
+    """Resident memory, in MB."""
+    for line in Path(f"/proc/{pid}/status").read_text().splitlines():
+        if line.startswith("VmRSS:"):
+            return int(line.split()[1]) / 1024
+    raise ProcessLookupError(f"process {pid} is gone")

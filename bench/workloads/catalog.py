@@ -1,0 +1,86 @@
+"""The loads, in the order in which they run. The first one warms most of a JVM's code for the others."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+
+from bench.workloads import clients
+
+
+@dataclass(frozen=True, slots=True)
+class Load:
+    """`name` is for the command line, and `title` for tables. `client` takes the bootstrap servers."""
+
+    name: str
+    title: str
+    unit: str
+    client: Callable[[str], clients.Client]
+    small: bool = False
+    """Whether its requests are small. Only such loads run on the limit, too."""
+    replicated: bool = False
+    """Whether it also runs on three nodes, unless the command line chooses the loads."""
+    paced: bool = False
+    """Whether the client or a timer sets the rate, which then says nothing about the server."""
+    bulk: bool = False
+    """Whether it writes so much that its topic must be replaced between turns."""
+
+
+def _stream(size: int, window: int, **settings: object) -> Callable[[str], clients.Client]:
+    dotted = {name.replace("_", "."): value for name, value in settings.items()}
+    return partial(clients.Stream, size=size, window=window, settings=dotted)
+
+
+COMPACTION = Load(
+    "compaction", "compaction", "GB", partial(clients.Updates, size=200, keys=50_000, times=8), paced=True
+)
+_ALL = (
+    Load(
+        "pipelined",
+        "one record a request, pipelined",
+        "request",
+        _stream(100, 400, linger_ms=0, batch_num_messages=1),
+        small=True,
+        replicated=True,
+    ),
+    Load("one-at-a-time", "one record at a time", "request", clients.OneAtATime, small=True, replicated=True),
+    Load(
+        "many-producers",
+        "100 producers, 20 records a second each",
+        "request",
+        partial(clients.ManyProducers, producers=100, rate=2000),
+        small=True,
+        paced=True,
+    ),
+    Load(
+        "100b",
+        "100 B, idempotent, batches of 16 KB",
+        "record",
+        _stream(100, 20_000, enable_idempotence=True, linger_ms=5, batch_size=1 << 14),
+        replicated=True,
+        bulk=True,
+    ),
+    Load(
+        "1kb",
+        "1 KB, batches of 128 KB",
+        "record",
+        _stream(1024, 10_000, linger_ms=5, batch_size=1 << 17),
+        replicated=True,
+        bulk=True,
+    ),
+    Load(
+        "1kb-lz4",
+        "1 KB, lz4",
+        "record",
+        _stream(1024, 10_000, linger_ms=5, batch_size=1 << 17, compression_type="lz4"),
+        bulk=True,
+    ),
+    Load(
+        "small-fetches", "fetches of one record, 8 consumers", "fetch", partial(clients.Tail, consumers=8), small=True
+    ),
+    Load("consume", "consume 1 KB", "record", partial(clients.Backlog, size=1024, count=200_000)),
+    Load("commits", "offset commits, 8 groups", "request", partial(clients.Commits, groups=8), small=True),
+    COMPACTION,
+)
+LOADS = {load.name: load for load in _ALL}

@@ -1,0 +1,129 @@
+"""Runs one load on one cluster, a window at a time, and bills the cluster's CPU to each window.
+
+The clients live in a process of their own, so that no other load's threads or garbage get in their way.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import multiprocessing
+import time
+from collections.abc import Iterator
+from concurrent.futures import ProcessPoolExecutor
+
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
+
+from bench.servers.cluster import Cluster
+from bench.servers.contenders import LIMIT
+from bench.tls import client
+from bench.warmup import Window, measure
+from bench.workloads import topics
+from bench.workloads.catalog import COMPACTION, LOADS, Load
+from bench.workloads.clients import PARTITIONS, Client, Work
+
+SETTINGS = {
+    "auto.create.topics.enable": "false",
+    "log.segment.delete.delay.ms": "200",
+    "log.cleaner.backoff.ms": "200",
+    "log.cleaner.dedupe.buffer.size": str(32 << 20),
+}
+"""What the drivers need of a cluster. Kafka clears the whole dedupe buffer for each log, so a small one favours it."""
+MOST_BYTES = 1_500_000_000
+"""A topic is replaced at this size, before the kernel begins to write it to the disk."""
+COMPACTED = {"segment.bytes": str(16 << 20), "min.cleanable.dirty.ratio": "0.01"}
+
+_numbers = itertools.count()
+_clients: dict[str, Client] = {}
+"""Filled only in the clients' process."""
+
+
+def _run(load: str, bootstrap: str, topic: str, seconds: float) -> Work:
+    if load not in _clients:
+        _clients[load] = LOADS[load].client(bootstrap)
+    return _clients[load].run(topic, seconds)
+
+
+class Driver:
+    """The cluster must be awake for every call."""
+
+    def __init__(self, cluster: Cluster, load: Load, process: ProcessPoolExecutor) -> None:
+        self.cluster = cluster
+        self._load = load
+        self._process = process
+        self._topic: str | None = None
+
+    def lead_in(self, seconds: float) -> None:
+        """Run the load unmeasured: clients connect, and nodes catch up with the timers that they missed."""
+        if self._topic is None:
+            self._topic = f"{self._load.name}.{next(_numbers)}"
+            if self.cluster.name != LIMIT:
+                topics.create(self.cluster, self._topic, PARTITIONS)
+        self._work(self._topic, seconds)
+
+    def window(self, seconds: float) -> Window:
+        """Run the load for about this long, and measure it."""
+        if self._topic is not None and topics.stored_bytes(self.cluster, self._topic) > MOST_BYTES:
+            self.drop_topic()
+        if self._topic is None:
+            self.lead_in(0)
+        topic = self._topic
+        assert topic is not None
+
+        def work() -> tuple[float, list[float]]:
+            done = self._work(topic, seconds)
+            return done.count, done.latencies_ms
+
+        return measure(self.cluster, work)
+
+    def end_turn(self) -> None:
+        """Leave no data that the kernel would write to the disk during another contender's turn."""
+        if self._load.bulk:
+            self.drop_topic()
+
+    def drop_topic(self) -> None:
+        if self._topic is not None and self.cluster.name != LIMIT:
+            topics.delete(self.cluster, self._topic)
+        self._topic = None
+
+    def _work(self, topic: str, seconds: float) -> Work:
+        return self._process.submit(_run, self._load.name, self.cluster.bootstrap, topic, seconds).result()
+
+
+class CompactionDriver(Driver):
+    """A window is one compaction of a new log, however long that takes. Writing the log is not billed."""
+
+    def lead_in(self, seconds: float) -> None:
+        """Writing the log serves as the lead-in."""
+
+    def window(self, seconds: float) -> Window:
+        topic = self._topic = f"{self._load.name}.{next(_numbers)}"
+        topics.create(self.cluster, topic, 1, COMPACTED)
+        self._work(topic, 0)
+        *closed, active = sorted((self.cluster.data(1) / f"{topic}-0").glob("*.log"))
+        gigabytes = sum(segment.stat().st_size for segment in closed) / 1e9
+        admin = AdminClient(client(self.cluster.bootstrap))
+        admin.list_topics(topic, timeout=topics.TIMEOUT)
+        policy = ConfigEntry("cleanup.policy", "compact", incremental_operation=AlterConfigOpType.SET)
+
+        def compact() -> tuple[float, list[float]]:
+            change = ConfigResource("topic", topic, incremental_configs=[policy])
+            admin.incremental_alter_configs([change])[change].result(topics.TIMEOUT)
+            topics.wait_until(lambda: self._is_clean(topic, int(active.stem)), f"the compaction of {topic}")
+            return gigabytes, []
+
+        time.sleep(0.1)  # both systems flush closed segments in the background
+        window = measure(self.cluster, compact)
+        self.drop_topic()
+        return window
+
+    def _is_clean(self, topic: str, offset: int) -> bool:
+        files = [self.cluster.data(node) / "cleaner-offset-checkpoint" for node in self.cluster.nodes]
+        return all(file.exists() and f"{topic} 0 {offset}" in file.read_text().splitlines() for file in files)
+
+
+@contextlib.contextmanager
+def driving(cluster: Cluster, load: Load) -> Iterator[Driver]:
+    """A driver whose clients end with the block."""
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
+        yield (CompactionDriver if load is COMPACTION else Driver)(cluster, load, process)

@@ -1,0 +1,58 @@
+"""Creates and deletes topics, and waits until that has taken effect."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping
+
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from bench.servers.cluster import NOTHING, Cluster
+from bench.tls import client
+
+TIMEOUT = 120.0
+
+
+class TooSlow(Exception):
+    """The cluster did not finish something in time."""
+
+
+def wait_until(done: Callable[[], bool], what: str) -> None:
+    """Ask again and again. Raises TooSlow."""
+    deadline = time.monotonic() + TIMEOUT
+    while not done():
+        if time.monotonic() > deadline:
+            raise TooSlow(f"waited {TIMEOUT:.0f} s for {what}")
+        time.sleep(0.01)
+
+
+def create(cluster: Cluster, topic: str, partitions: int = 1, settings: Mapping[str, str] = NOTHING) -> float:
+    """Create a topic. Returns the seconds until a client sees a leader for every partition."""
+    admin = AdminClient(client(cluster.bootstrap))
+    began = time.monotonic()
+    new = NewTopic(topic, partitions, cluster.replicas, config=dict(settings))
+    admin.create_topics([new], operation_timeout=TIMEOUT)[topic].result(TIMEOUT)
+    wait_in_sync(cluster, topic, admin)
+    return time.monotonic() - began
+
+
+def wait_in_sync(cluster: Cluster, topic: str, admin: AdminClient) -> None:
+    """Return when every partition has a leader, and all its replicas are in sync."""
+
+    def in_sync() -> bool:
+        found = admin.list_topics(topic, timeout=TIMEOUT).topics[topic].partitions.values()
+        return bool(found) and all(p.leader >= 0 and len(p.isrs) == cluster.replicas for p in found)
+
+    wait_until(in_sync, f"the replicas of {topic}")
+
+
+def delete(cluster: Cluster, topic: str) -> None:
+    """Delete a topic, and return when its files are gone."""
+    admin = AdminClient(client(cluster.bootstrap))
+    admin.delete_topics([topic], operation_timeout=TIMEOUT)[topic].result(TIMEOUT)
+    wait_until(lambda: not any(cluster.directory.glob(f"data-*/{topic}-*")), f"the deletion of {topic}")
+
+
+def stored_bytes(cluster: Cluster, topic: str) -> int:
+    """The size of all segments of all replicas."""
+    return sum(segment.stat().st_size for segment in cluster.directory.glob(f"data-*/{topic}-*/*.log"))
