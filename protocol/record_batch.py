@@ -17,7 +17,8 @@ from __future__ import annotations
 
 import struct
 from enum import IntEnum
-from typing import TYPE_CHECKING, NamedTuple
+from itertools import chain
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from barnabas.protocol.compression import (
     Compression,
@@ -27,10 +28,13 @@ from barnabas.protocol.compression import (
     decompress,
 )
 from barnabas.protocol.crc32c import crc32c
-from barnabas.protocol.types import Buffer, decode_varint
+from barnabas.protocol.records import codec
+from barnabas.protocol.types import Buffer
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
+
+    from barnabas.protocol.records.twin import Columns, Outline
 
 __all__ = [
     "BATCH_OVERHEAD",
@@ -94,8 +98,11 @@ _ATTRIBUTES = struct.Struct(">h")
 _TIMESTAMP = struct.Struct(">q")
 _CONTROL_KEY = struct.Struct(">hh")
 _END_TXN_MARKER = struct.Struct(">hi")
-_INT64 = 1 << 63
+_COMPRESSIONS = tuple(Compression)
 _SEQUENCES = 1 << 31
+_PORTION_RECORDS = 1024
+"""The most records that are decoded at once. A megabyte of tiny records would make twenty megabytes of objects."""
+_Portion = TypeVar("_Portion", "Columns", "Outline")
 
 
 class ControlType(IntEnum):
@@ -120,7 +127,7 @@ class EndTxnMarker(NamedTuple):
 
 
 class Record:
-    """One record. Its key, value and headers are valid only as long as the batch's memory."""
+    """One record. `timestamp` is in ms."""
 
     __slots__ = ("headers", "key", "offset", "timestamp", "value")
 
@@ -227,10 +234,10 @@ class RecordBatch:
     @property
     def compression(self) -> Compression:
         """The codec of the records; UnsupportedCompression for 5 to 7."""
-        codec = self.attributes & COMPRESSION_MASK
-        if codec > Compression.ZSTD:
-            raise UnsupportedCompression(f"unknown compression {codec}")
-        return Compression(codec)
+        number = self.attributes & COMPRESSION_MASK
+        if number >= len(_COMPRESSIONS):
+            raise UnsupportedCompression(f"unknown compression {number}")
+        return _COMPRESSIONS[number]
 
     @property
     def is_compressed(self) -> bool:
@@ -287,12 +294,49 @@ class RecordBatch:
         return decompress(self.compression, self.view[BATCH_OVERHEAD:], max_bytes)
 
     def records(self, max_bytes: int = DEFAULT_MAX_DECOMPRESSED) -> Iterator[Record]:
-        """The records in order, decompressed at once (at most `max_bytes`) and checked one by one while iterating."""
-        if self.records_count < 0:
-            raise CorruptRecords(f"a batch of {self.records_count} records")
-        if self.size == BATCH_OVERHEAD and not self.records_count:
-            return iter(())  # compaction leaves an empty batch to keep its producer's sequence number
-        return _records(self, self.payload(max_bytes))
+        """The records in order, as objects. See `columns`."""
+        return chain.from_iterable(map(_as_records, self.columns(max_bytes)))
+
+    def columns(self, max_bytes: int = DEFAULT_MAX_DECOMPRESSED) -> Iterator[Columns]:
+        """The records in order, some hundreds at a time, as lists of offsets, timestamps, keys, values and headers.
+
+        They are decompressed at once, to at most `max_bytes`. A damaged record raises CorruptRecords, after the records
+        before it.
+        """
+        return self._portions(codec.decode, self.payload(max_bytes) if self._has_payload() else b"")
+
+    def outlines(self, payload: Buffer | None = None) -> Iterator[Outline]:
+        """Like `columns`, but cheaper: lists of offsets, timestamps, keys, and whether each record is a tombstone.
+
+        Pass the `payload` if you have it already.
+        """
+        if payload is None:
+            payload = self.payload() if self._has_payload() else b""
+        return self._portions(codec.outline, payload)
+
+    def _has_payload(self) -> bool:
+        # Compaction leaves an empty batch to keep its producer's sequence number. It may still name a codec.
+        return self.size > BATCH_OVERHEAD or self.records_count > 0
+
+    def _portions(
+        self, read: Callable[[Buffer, int, int, int, int], tuple[int, _Portion]], payload: Buffer
+    ) -> Iterator[_Portion]:
+        left, position = self.records_count, 0
+        if left < 0:
+            raise CorruptRecords(f"a batch of {left} records")
+        while left:
+            count = min(left, _PORTION_RECORDS)
+            try:
+                position, portion = read(payload, position, count, self.base_offset, self.base_timestamp)
+            except ValueError as error:
+                raise CorruptRecords(f"record {self.records_count - left} of {self.records_count}: {error}") from None
+            timestamps = portion[1]
+            left -= len(timestamps)
+            if self.attributes & TIMESTAMP_TYPE_FLAG:
+                timestamps[:] = [self.max_timestamp] * len(timestamps)
+            yield portion
+        if position != len(payload):
+            raise CorruptRecords(f"{len(payload) - position} bytes after the last of {self.records_count} records")
 
     def __repr__(self) -> str:
         return (
@@ -358,102 +402,13 @@ def end_txn_marker(record: Record) -> EndTxnMarker | None:
     return EndTxnMarker(kind is ControlType.COMMIT, coordinator_epoch)
 
 
-def _records(batch: RecordBatch, data: memoryview) -> Iterator[Record]:
-    """Walk `data`. Varints of one byte are read in line, because half the cost of a record is in them."""
-    base_offset = batch.base_offset
-    base_timestamp = batch.base_timestamp
-    log_append_time = batch.max_timestamp if batch.log_append_time else None
-    size = len(data)
-    position = 0
-    try:
-        for _ in range(batch.records_count):
-            byte = data[position]
-            if byte < 0x80:
-                length, position = (byte >> 1) ^ -(byte & 1), position + 1
-            else:
-                length, position = _varint(data, position)
-            end = position + length
-            if end > size:
-                raise CorruptRecords(f"a record of {length} bytes with {size - position} left")
-            position += 1  # the attributes, which are unused so far
-            byte = data[position]
-            if byte < 0x80:
-                timestamp, position = base_timestamp + ((byte >> 1) ^ -(byte & 1)), position + 1
-            else:
-                delta, position = _varint(data, position, 10)
-                timestamp = base_timestamp + delta
-            if not -_INT64 <= timestamp < _INT64:
-                timestamp = (timestamp + _INT64) % (2 * _INT64) - _INT64  # sums wrap, as in Java
-            byte = data[position]
-            if byte < 0x80:
-                delta, position = (byte >> 1) ^ -(byte & 1), position + 1
-            else:
-                delta, position = _varint(data, position)
-            key, position = _read_bytes(data, position, end)
-            value, position = _read_bytes(data, position, end)
-            headers: list[tuple[str, bytes | None]] = []
-            if data[position]:
-                position = _read_headers(data, position, end, headers)
-            else:
-                position += 1
-            if position != end:
-                raise CorruptRecords(f"a record of {length} bytes ends {position - end} bytes after that")
-            if log_append_time is not None:
-                timestamp = log_append_time
-            yield Record(base_offset + delta, timestamp, key, value, headers)
-    except IndexError:
-        raise CorruptRecords(f"the batch is too short for its {batch.records_count} records") from None
-    if position != size:
-        raise CorruptRecords(f"{size - position} bytes after the last of {batch.records_count} records")
+def _as_records(columns: Columns) -> Iterator[Record]:
+    offsets, timestamps, keys, values, headers = columns
+    return map(Record, offsets, timestamps, map(_view, keys), map(_view, values), headers)
 
 
-def _read_bytes(data: memoryview, position: int, end: int) -> tuple[memoryview | None, int]:
-    byte = data[position]
-    if byte < 0x80:
-        length, position = (byte >> 1) ^ -(byte & 1), position + 1
-    else:
-        length, position = _varint(data, position)
-    if length < 0:
-        if length != -1:
-            raise CorruptRecords(f"a length of {length}")
-        return None, position
-    after = position + length
-    if after > end:
-        raise CorruptRecords(f"a length of {length} with {end - position} bytes left in the record")
-    return data[position:after], after
-
-
-def _read_headers(data: memoryview, position: int, end: int, headers: list[tuple[str, bytes | None]]) -> int:
-    count, position = _varint(data, position)
-    # Every header takes at least two bytes, so a larger count is refused before it costs anything.
-    if count < 0 or count * 2 > end - position:
-        raise CorruptRecords(f"{count} headers in {end - position} bytes")
-    for _ in range(count):
-        key, position = _read_bytes(data, position, end)
-        value, position = _read_bytes(data, position, end)
-        if key is None:
-            raise CorruptRecords("a header without a key")
-        try:
-            name = str(key, "utf-8")
-        except UnicodeDecodeError:
-            raise CorruptRecords("a header's key is not UTF-8") from None
-        headers.append((name, None if value is None else bytes(value)))
-    return position
-
-
-def _varint(data: memoryview, position: int, max_bytes: int = 5) -> tuple[int, int]:
-    """A zigzag integer of 32 bits (64 if `max_bytes` is 10) and the position after it."""
-    byte = data[position]
-    if byte > 0x7F and data[position + 1] < 0x80:
-        raw = byte & 0x7F | data[position + 1] << 7
-        return (raw >> 1) ^ -(raw & 1), position + 2
-    try:
-        value, position = decode_varint(data, position, max_bytes)
-    except ValueError as error:
-        raise CorruptRecords(str(error)) from None
-    if (value ^ (value >> 127)) >> (31 if max_bytes == 5 else 63):
-        raise CorruptRecords(f"{value} in a varint of {max_bytes} bytes")
-    return value, position
+def _view(data: bytes | None) -> memoryview | None:
+    return None if data is None else memoryview(data)
 
 
 def looks_transactional(records: memoryview) -> bool:

@@ -1,7 +1,8 @@
 """Writing record batches of magic 2, plain, compressed and control ones.
 
-A `BatchBuilder` gathers records and builds the batch with its CRC in one pass. `size` gives the size so far. A control
-batch carries one record whose key is two int16: version 0 and the `ControlType`.
+A `BatchBuilder` gathers records and builds the batch with its CRC in one pass. `size` gives the size so far.
+`build_from_columns` makes the same bytes from all records at once, and is much faster with the compiled module. A
+control batch carries one record whose key is two int16: version 0 and the `ControlType`.
 """
 
 from __future__ import annotations
@@ -29,6 +30,8 @@ from barnabas.protocol.record_batch import (
     ControlType,
     checksum,
 )
+from barnabas.protocol.records import codec
+from barnabas.protocol.records.twin import write_record
 from barnabas.protocol.types import Buffer
 
 if TYPE_CHECKING:
@@ -42,7 +45,6 @@ if TYPE_CHECKING:
 _CRC = struct.Struct(">I")
 _CONTROL_KEY = struct.Struct(">hh")
 _END_TXN_MARKER = struct.Struct(">hi")
-_INT64 = 1 << 63
 
 
 class BatchBuilder:
@@ -136,20 +138,7 @@ class BatchBuilder:
             self._max_timestamp = timestamp
         elif timestamp > self._max_timestamp:
             self._max_timestamp = timestamp
-        since_first = timestamp - self._first_timestamp
-        if not -_INT64 <= since_first < _INT64:
-            since_first = (since_first + _INT64) % (2 * _INT64) - _INT64  # wraps, and wraps back when read
-        record = bytearray(1)
-        _write_varint(record, since_first)
-        _write_varint(record, delta)
-        _write_bytes(record, key)
-        _write_bytes(record, value)
-        _write_varint(record, len(headers))
-        for name, content in headers:
-            _write_bytes(record, name.encode())
-            _write_bytes(record, content)
-        _write_varint(self._body, len(record))
-        self._body += record
+        write_record(self._body, timestamp - self._first_timestamp, delta, key, value, headers)
         self._last_delta = delta
         self._count += 1
 
@@ -164,27 +153,17 @@ class BatchBuilder:
         if last_delta < self._last_delta:
             raise LocalProtocolError(f"the batch ends after offset {last_offset}")
         max_timestamp = self._max_timestamp if self._log_append_time_ms is None else self._log_append_time_ms
-        batch = bytearray(BATCH_OVERHEAD)
-        HEADER.pack_into(
-            batch,
-            0,
-            self.base_offset,
-            BATCH_OVERHEAD - LOG_OVERHEAD + len(body),
-            self._leader_epoch,
-            MAGIC,
-            0,
-            self._attributes(),
-            last_delta,
-            self._first_timestamp,
-            max_timestamp,
-            self.producer_id,
-            self.producer_epoch,
-            self.base_sequence,
-            self._count,
+        return assemble_batch(
+            body,
+            base_offset=self.base_offset,
+            leader_epoch=self._leader_epoch,
+            attributes=self._attributes(),
+            last_offset_delta=last_delta,
+            base_timestamp=self._first_timestamp,
+            max_timestamp=max_timestamp,
+            producer=(self.producer_id, self.producer_epoch, self.base_sequence),
+            count=self._count,
         )
-        batch += body
-        _CRC.pack_into(batch, CRC_OFFSET, checksum(batch))
-        return batch
 
     def _attributes(self) -> int:
         return (
@@ -194,6 +173,54 @@ class BatchBuilder:
             | (CONTROL_FLAG if self._control else 0)
             | (DELETE_HORIZON_FLAG if self._delete_horizon_ms is not None else 0)
         )
+
+
+def assemble_batch(
+    body: Buffer,
+    *,
+    base_offset: int = 0,
+    leader_epoch: int = NO_PARTITION_LEADER_EPOCH,
+    attributes: int,
+    last_offset_delta: int,
+    base_timestamp: int,
+    max_timestamp: int,
+    producer: tuple[int, int, int],
+    count: int,
+) -> bytearray:
+    """A header with its CRC before records that are already encoded and compressed. `producer` is the producer's id,
+    its epoch and the base sequence.
+    """
+    length = BATCH_OVERHEAD - LOG_OVERHEAD + len(body)
+    head = (base_offset, length, leader_epoch, MAGIC, 0, attributes, last_offset_delta, base_timestamp, max_timestamp)
+    batch = bytearray(HEADER.pack(*head, *producer, count))
+    batch += body
+    _CRC.pack_into(batch, CRC_OFFSET, checksum(batch))
+    return batch
+
+
+def build_from_columns(
+    timestamps: Sequence[int],
+    keys: Sequence[Buffer | None],
+    values: Sequence[Buffer | None],
+    headers: Sequence[Headers],
+    compression: Compression = Compression.NONE,
+    *,
+    producer_id: int = NO_PRODUCER_ID,
+    producer_epoch: int = NO_PRODUCER_EPOCH,
+    base_sequence: int = NO_SEQUENCE,
+    transactional: bool = False,
+) -> bytearray:
+    """One batch at offsets 0, 1, ... The columns have one entry for each record, and there must be at least one."""
+    body = codec.encode(tuple(timestamps), tuple(keys), tuple(values), tuple(headers), timestamps[0])
+    return assemble_batch(
+        compress(compression, body) if compression else body,
+        attributes=compression | (TRANSACTIONAL_FLAG if transactional else 0),
+        last_offset_delta=len(timestamps) - 1,
+        base_timestamp=timestamps[0],
+        max_timestamp=max(timestamps),
+        producer=(producer_id, producer_epoch, base_sequence),
+        count=len(timestamps),
+    )
 
 
 def build_batch(
@@ -288,20 +315,3 @@ def build_end_txn_marker(
         producer_id=producer_id,
         producer_epoch=producer_epoch,
     )
-
-
-def _write_varint(output: bytearray, value: int) -> None:
-    """Append a zigzag varint of up to 64 bits."""
-    raw = (value << 1) ^ (value >> 63)
-    while raw > 0x7F:
-        output.append(raw & 0x7F | 0x80)
-        raw >>= 7
-    output.append(raw)
-
-
-def _write_bytes(output: bytearray, data: Buffer | None) -> None:
-    if data is None:
-        output.append(1)
-        return
-    _write_varint(output, len(data))
-    output += data

@@ -6,7 +6,7 @@ import gzip
 import os
 import struct
 import tracemalloc
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 
 import cramjam
 import pytest
@@ -18,7 +18,9 @@ from barnabas.protocol.compression import (
     CorruptRecords,
     DecompressionLimitExceeded,
     compress,
+    compress_pieces,
     decompress,
+    decompress_pieces,
 )
 
 CODECS = [codec for codec in Compression if codec is not Compression.NONE]
@@ -213,3 +215,32 @@ def test_a_zstd_frame_may_not_claim_what_it_does_not_hold() -> None:
         frame = bytes.fromhex("28b52ffde0") + size.to_bytes(8, "little") + block
         with pytest.raises(CorruptRecords):
             decompress(Compression.ZSTD, frame, LIMIT)
+
+
+@codecs
+def test_a_stream_of_any_size_comes_in_small_pieces(codec: Compression) -> None:
+    data = os.urandom(300_000) + bytes(3 << 20) + TEXT
+    frame = b"".join(compress_pieces(codec, (data[at : at + 50_000] for at in range(0, len(data), 50_000))))
+    pieces = list(decompress_pieces(codec, frame, len(data), lean=True))
+    assert b"".join(pieces) == data
+    assert max(map(len, pieces)) <= 64 << 10
+    if codec is not Compression.SNAPPY:
+        assert bytes(getattr(cramjam, codec.name.lower()).decompress(frame)) == data
+
+
+@codecs
+def test_countless_empty_frames_exceed_the_limit(codec: Compression) -> None:
+    """Each costs time, though it expands to nothing."""
+    empty = bytes(compress(codec, b""))
+    frames = empty + b"\0\0\0\1\0" * 5000 if codec is Compression.SNAPPY else empty * 5000
+    with pytest.raises(DecompressionLimitExceeded):
+        decompress(codec, frames, LIMIT)
+
+
+@pytest.mark.parametrize(("window_log", "blocks", "fits"), [(25, 300, True), (27, 256, True), (27, 300, False)])
+def test_a_lean_stream_fills_at_most_32_mib_of_a_zstd_window(window_log: int, blocks: int, fits: bool) -> None:
+    zeros = (128 << 10 << 3 | 2).to_bytes(3, "little") + b"\0"
+    frame = bytes.fromhex("28b52ffd00") + bytes([window_log - 10 << 3]) + zeros * blocks + b"\1\0\0"
+    with nullcontext() if fits else pytest.raises(DecompressionLimitExceeded, match=str(32 << 20)):
+        assert sum(map(len, decompress_pieces(Compression.ZSTD, frame, 1 << 30, lean=True))) == blocks << 17
+    assert sum(map(len, decompress_pieces(Compression.ZSTD, frame, 1 << 30))) == blocks << 17

@@ -101,27 +101,31 @@ GOOD = bytes.fromhex("0c000000010100")  # length 6: attributes, two deltas, null
     ("payload", "reason"),
     [
         (GOOD + b"\x00", "1 bytes after the last"),
-        (b"\x0b" + GOOD[1:], "ends"),  # a negative length
-        (b"\x0e" + GOOD[1:], "7 bytes with 6 left"),
-        (b"\x0a" + GOOD[1:], "ends 1 bytes after"),
-        (bytes.fromhex("0c000000030100"), "length of -2"),
-        (bytes.fromhex("0c000000020100"), "too short for its"),
-        (bytes.fromhex("0c0000008001010100"), "length of 64"),
-        (bytes.fromhex("0c000000010101"), "-1 headers"),
-        (bytes.fromhex("0c000000010108"), "4 headers in 0 bytes"),
-        (bytes.fromhex("1000000001010201 01"), "without a key"),
-        (bytes.fromhex("100000000101020002"), "length of 1 with 0 bytes"),
-        (bytes.fromhex("12000000010102 02ff01"), "not UTF-8"),
-        (bytes.fromhex("ffffffffff0100"), "longer than 5"),
-        (bytes.fromhex("feffffff7f00"), "in a varint of 5 bytes"),
-        (b"\x20\x00" + b"\xff" * 9 + b"\x7f" + b"\x00\x01\x01\x00" + b"\x00", "in a varint of 10 bytes"),
-        (b"", "too short for its"),
-        (b"\x80", "too short for its"),
+        (b"\x0b" + GOOD[1:], "not as long as it says"),  # a negative length
+        (b"\x0e" + GOOD[1:], "not as long as it says"),
+        (b"\x0a" + GOOD[1:], "not as long as it says"),
+        (bytes.fromhex("0c000000030100"), "does not fit"),
+        (bytes.fromhex("0c000000020100"), "ends before its last record"),
+        (bytes.fromhex("0c0000008001010100"), "does not fit"),
+        (bytes.fromhex("0c000000010101"), "negative number of headers"),
+        (bytes.fromhex("0c000000010108"), "ends before its last record"),
+        (bytes.fromhex("1000000001010201 01"), "has no key"),
+        (bytes.fromhex("100000000101020002"), "does not fit"),
+        (bytes.fromhex("ffffffffff0100"), "varint is too large"),
+        (bytes.fromhex("feffffff7f00"), "varint is too large"),
+        (b"\x20\x00" + b"\xff" * 9 + b"\x7f" + b"\x00\x01\x01\x00" + b"\x00", "varint is too large"),
+        (b"", "ends before its last record"),
+        (b"\x80", "ends before its last record"),
     ],
 )
 def test_a_malformed_record_is_corrupt(payload: bytes, reason: str) -> None:
     with pytest.raises(CorruptRecords, match=reason):
         read(raw_batch(payload, 1))
+
+
+def test_a_headers_name_that_is_not_utf8_is_read_as_java_reads_it() -> None:
+    (record,) = read(raw_batch(bytes.fromhex("12000000010102 02ff01"), 1))
+    assert record.headers == [("\N{REPLACEMENT CHARACTER}", None)]
 
 
 def test_the_smallest_record_is_legal() -> None:

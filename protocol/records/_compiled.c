@@ -1,0 +1,415 @@
+/* The loops over the records of a batch. twin.py has the same functions in Python, and says what each one does.
+ *
+ * A record is:
+ *
+ *     length | attributes (1 byte) | timestamp delta | offset delta | key | value | number of headers | headers
+ *
+ * Numbers are zigzag varints. A key, a value, and a header's name and value are each a length and that many bytes. The
+ * length -1 means null.
+ *
+ * These rules hold:
+ *
+ * - The input is not trusted. Only read_byte and skip advance a reader, and both stop at the end of its bytes.
+ * - Only reserve makes room in a writer, and only after it do bytes go there.
+ * - A function that returns false or NULL has set a Python exception. Damaged records raise ValueError.
+ * - Sums of timestamps and offsets wrap, as in Java.
+ */
+
+#define PY_SSIZE_T_CLEAN
+#define Py_LIMITED_API 0x030B0000
+#include <Python.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <string.h>
+
+enum { NO_TIMESTAMP = -1, MOST_OFFENDERS = 100, LONGEST_VARINT = 10 };
+
+static bool damaged(const char *why) {
+    PyErr_SetString(PyExc_ValueError, why);
+    return false;
+}
+
+static int64_t plus(int64_t a, int64_t b) { return (int64_t)((uint64_t)a + (uint64_t)b); }
+static int64_t minus(int64_t a, int64_t b) { return (int64_t)((uint64_t)a - (uint64_t)b); }
+
+/* Appends a new reference, or passes on the failure to make it. */
+static bool append(PyObject *list, PyObject *item) {
+    bool done = item && PyList_Append(list, item) == 0;
+    Py_XDECREF(item);
+    return done;
+}
+
+/* ---- Reading ---- */
+
+typedef struct {
+    Py_buffer piece; /* the bytes at hand */
+    Py_ssize_t at;   /* the next byte of the piece */
+    int64_t passed;  /* the size of the pieces before this one */
+    PyObject *more;  /* an iterator over further pieces, or NULL */
+} Reader;
+
+typedef struct {
+    int64_t start, length; /* a position of the reader; -1 for null */
+} Field;
+
+typedef struct {
+    int64_t length, timestamp_delta, offset_delta, header_count;
+    int64_t after_timestamp, headers_start, end; /* positions of the reader */
+    Field key, value;
+} Record;
+
+static int64_t position(const Reader *reader) { return reader->passed + reader->at; }
+
+/* Takes pieces until one has an unread byte. Returns 1 if there is one, 0 at the end, and -1 after an exception. */
+static int has_more(Reader *reader) {
+    while (reader->at == reader->piece.len) {
+        PyObject *next = reader->more ? PyIter_Next(reader->more) : NULL;
+        if (!next) return PyErr_Occurred() ? -1 : 0;
+        Py_buffer piece;
+        int failed = PyObject_GetBuffer(next, &piece, PyBUF_SIMPLE);
+        Py_DECREF(next);
+        if (failed) return -1;
+        reader->passed += reader->piece.len;
+        PyBuffer_Release(&reader->piece);
+        reader->piece = piece;
+        reader->at = 0;
+    }
+    return 1;
+}
+
+static bool need_more(Reader *reader) {
+    int more = has_more(reader);
+    return more == 0 ? damaged("the batch ends before its last record does") : more > 0;
+}
+
+static bool need_end(Reader *reader) {
+    int more = has_more(reader);
+    return more > 0 ? damaged("the batch has bytes after its last record") : more == 0;
+}
+
+static inline bool read_byte(Reader *reader, uint8_t *byte) {
+    if (reader->at == reader->piece.len && !need_more(reader)) return false;
+    *byte = ((const uint8_t *)reader->piece.buf)[reader->at++];
+    return true;
+}
+
+static inline bool skip(Reader *reader, int64_t length) {
+    while (length > reader->piece.len - reader->at) {
+        length -= reader->piece.len - reader->at;
+        reader->at = reader->piece.len;
+        if (!need_more(reader)) return false;
+    }
+    reader->at += (Py_ssize_t)length;
+    return true;
+}
+
+/* `bits` is 32 or 64. */
+static inline bool read_varint(Reader *reader, int bits, int64_t *number) {
+    uint64_t zigzag = 0;
+    uint8_t byte = 0x80;
+    for (int shift = 0; byte & 0x80; shift += 7) {
+        if (!read_byte(reader, &byte)) return false;
+        if (bits - shift < 7 && byte >> (bits - shift)) return damaged("a varint is too large");
+        zigzag |= (uint64_t)(byte & 0x7F) << shift;
+    }
+    *number = (int64_t)((zigzag >> 1) ^ (0 - (zigzag & 1)));
+    return true;
+}
+
+static inline bool read_field(Reader *reader, int64_t end, Field *field) {
+    if (!read_varint(reader, 32, &field->length)) return false;
+    field->start = position(reader);
+    if (field->length == -1) return true;
+    if (field->length < 0 || field->length > end - field->start) return damaged("a field does not fit into its record");
+    return skip(reader, field->length);
+}
+
+static inline bool read_header(Reader *reader, int64_t end, Field *name, Field *value) {
+    if (!read_field(reader, end, name)) return false;
+    return name->length < 0 ? damaged("a header has no key") : read_field(reader, end, value);
+}
+
+static bool read_record(Reader *reader, Record *record) {
+    if (!read_varint(reader, 32, &record->length)) return false;
+    int64_t end = record->end = position(reader) + record->length;
+    if (!skip(reader, 1) || !read_varint(reader, 64, &record->timestamp_delta)) return false;
+    record->after_timestamp = position(reader);
+    if (!read_varint(reader, 32, &record->offset_delta) || !read_field(reader, end, &record->key) ||
+        !read_field(reader, end, &record->value) || !read_varint(reader, 32, &record->header_count))
+        return false;
+    if (record->header_count < 0) return damaged("a record has a negative number of headers");
+    record->headers_start = position(reader);
+    Field name, value;
+    for (int64_t i = 0; i < record->header_count; i++)
+        if (!read_header(reader, end, &name, &value)) return false;
+    return position(reader) == end || damaged("a record is not as long as it says");
+}
+
+static PyObject *check(PyObject *Py_UNUSED(module), PyObject *arguments) {
+    Reader reader = {0};
+    PyObject *more, *result = NULL;
+    Py_ssize_t count;
+    long long base_timestamp, earliest, latest, max_timestamp = NO_TIMESTAMP, max_length = 0;
+    int needs_keys;
+    if (!PyArg_ParseTuple(arguments, "y*OnLLLp", &reader.piece, &more, &count, &base_timestamp, &earliest, &latest,
+                          &needs_keys))
+        return NULL;
+    bool in_order = true;
+    PyObject *keyless = PyList_New(0), *untimely = PyList_New(0);
+    if (!keyless || !untimely || !(reader.more = PyObject_GetIter(more))) goto done;
+    for (Py_ssize_t i = 0; i < count; i++) {
+        Record record;
+        if (!read_record(&reader, &record)) goto done;
+        long long timestamp = plus(base_timestamp, record.timestamp_delta);
+        if (timestamp > max_timestamp) max_timestamp = timestamp;
+        if (record.length > max_length) max_length = record.length;
+        if (record.offset_delta != i) in_order = false;
+        if (needs_keys && record.key.length < 0) {
+            if (PyList_Size(keyless) < MOST_OFFENDERS && !append(keyless, PyLong_FromSsize_t(i))) goto done;
+        } else if (timestamp != NO_TIMESTAMP && (timestamp < earliest || timestamp > latest)) {
+            if (PyList_Size(untimely) < MOST_OFFENDERS && !append(untimely, Py_BuildValue("nL", i, timestamp)))
+                goto done;
+        }
+    }
+    if (need_end(&reader))
+        result = Py_BuildValue("LLOOO", max_timestamp, max_length, in_order ? Py_True : Py_False, keyless, untimely);
+done:
+    Py_XDECREF(keyless);
+    Py_XDECREF(untimely);
+    Py_XDECREF(reader.more);
+    PyBuffer_Release(&reader.piece);
+    return result;
+}
+
+/* From here on a reader has only one piece, so its positions point into that piece. */
+
+static const char *address(const Reader *reader, int64_t start) { return (const char *)reader->piece.buf + start; }
+
+static PyObject *bytes_of(const Reader *reader, Field field) {
+    if (field.length < 0) return Py_NewRef(Py_None);
+    return PyBytes_FromStringAndSize(address(reader, field.start), (Py_ssize_t)field.length);
+}
+
+/* Takes a copy of the reader, to go back to the headers. */
+static PyObject *headers_of(Reader reader, const Record *record) {
+    PyObject *headers = PyList_New(0);
+    reader.at = (Py_ssize_t)record->headers_start;
+    for (int64_t i = 0; headers && i < record->header_count; i++) {
+        Field name, value;
+        PyObject *text = NULL, *content = NULL;
+        if (!read_header(&reader, record->end, &name, &value) ||
+            !(text = PyUnicode_DecodeUTF8(address(&reader, name.start), (Py_ssize_t)name.length, "replace")) ||
+            !(content = bytes_of(&reader, value)) || !append(headers, PyTuple_Pack(2, text, content)))
+            Py_CLEAR(headers);
+        Py_XDECREF(text);
+        Py_XDECREF(content);
+    }
+    return headers;
+}
+
+/* Both decode and outline. */
+static PyObject *columns(PyObject *arguments, bool with_contents) {
+    Reader reader = {0};
+    Py_ssize_t count;
+    long long base_offset, base_timestamp;
+    if (!PyArg_ParseTuple(arguments, "y*nnLL", &reader.piece, &reader.at, &count, &base_offset, &base_timestamp))
+        return NULL;
+    PyObject *offsets = PyList_New(0), *timestamps = PyList_New(0), *keys = PyList_New(0), *values = PyList_New(0),
+             *headers = PyList_New(0), *result = NULL;
+    if (!offsets || !timestamps || !keys || !values || !headers) goto done;
+    Py_ssize_t end = reader.at;
+    if (end < 0 || end > reader.piece.len) {
+        damaged("the position is outside the batch");
+        goto done;
+    }
+    for (Py_ssize_t i = 0; i < count; i++, end = reader.at) {
+        Record record;
+        if (!read_record(&reader, &record)) {
+            if (i == 0) goto done;
+            PyErr_Clear(); /* the next call starts at this record, and raises the error */
+            break;
+        }
+        if (!append(offsets, PyLong_FromLongLong(plus(base_offset, record.offset_delta))) ||
+            !append(timestamps, PyLong_FromLongLong(plus(base_timestamp, record.timestamp_delta))) ||
+            !append(keys, bytes_of(&reader, record.key)) ||
+            !append(values, with_contents ? bytes_of(&reader, record.value) : PyBool_FromLong(record.value.length < 0)) ||
+            (with_contents && !append(headers, headers_of(reader, &record))))
+            goto done;
+    }
+    result = with_contents ? Py_BuildValue("n(OOOOO)", end, offsets, timestamps, keys, values, headers)
+                           : Py_BuildValue("n(OOOO)", end, offsets, timestamps, keys, values);
+done:
+    Py_XDECREF(offsets);
+    Py_XDECREF(timestamps);
+    Py_XDECREF(keys);
+    Py_XDECREF(values);
+    Py_XDECREF(headers);
+    PyBuffer_Release(&reader.piece);
+    return result;
+}
+
+static PyObject *decode(PyObject *Py_UNUSED(module), PyObject *arguments) { return columns(arguments, true); }
+static PyObject *outline(PyObject *Py_UNUSED(module), PyObject *arguments) { return columns(arguments, false); }
+
+/* ---- Writing ---- */
+
+typedef struct {
+    char *bytes;
+    size_t size, capacity;
+} Writer;
+
+static bool reserve(Writer *writer, size_t length) {
+    if (writer->bytes && length <= writer->capacity - writer->size) return true;
+    size_t capacity = 2 * (writer->size + length) + 1024;
+    char *bytes = length < PY_SSIZE_T_MAX / 4 - writer->size ? PyMem_Realloc(writer->bytes, capacity) : NULL;
+    if (!bytes) {
+        PyErr_NoMemory();
+        return false;
+    }
+    writer->bytes = bytes;
+    writer->capacity = capacity;
+    return true;
+}
+
+static bool write_bytes(Writer *writer, const void *bytes, size_t length) {
+    if (!reserve(writer, length)) return false;
+    if (length) memcpy(writer->bytes + writer->size, bytes, length);
+    writer->size += length;
+    return true;
+}
+
+static bool write_varint(Writer *writer, int64_t number) {
+    if (!reserve(writer, LONGEST_VARINT)) return false;
+    uint64_t zigzag = number < 0 ? ~((uint64_t)number << 1) : (uint64_t)number << 1;
+    for (; zigzag > 0x7F; zigzag >>= 7) writer->bytes[writer->size++] = (char)(zigzag | 0x80);
+    writer->bytes[writer->size++] = (char)zigzag;
+    return true;
+}
+
+static bool write_field(Writer *writer, PyObject *field) {
+    if (field == Py_None) return write_varint(writer, -1);
+    Py_buffer view;
+    if (PyObject_GetBuffer(field, &view, PyBUF_SIMPLE)) return false;
+    bool done = write_varint(writer, view.len) && write_bytes(writer, view.buf, (size_t)view.len);
+    PyBuffer_Release(&view);
+    return done;
+}
+
+static bool write_header(Writer *writer, PyObject *header) {
+    PyObject *pair = PySequence_Tuple(header), *name, *value;
+    const char *text;
+    Py_ssize_t length;
+    bool done = pair && PyArg_ParseTuple(pair, "UO;a header is a name and a value", &name, &value) &&
+                (text = PyUnicode_AsUTF8AndSize(name, &length)) && write_varint(writer, length) &&
+                write_bytes(writer, text, (size_t)length) && write_field(writer, value);
+    Py_XDECREF(pair);
+    return done;
+}
+
+static bool write_headers(Writer *writer, PyObject *sequence) {
+    PyObject *headers = PySequence_Tuple(sequence);
+    bool done = headers && write_varint(writer, PyTuple_Size(headers));
+    for (Py_ssize_t i = 0; done && i < PyTuple_Size(headers); i++)
+        done = write_header(writer, PyTuple_GetItem(headers, i));
+    Py_XDECREF(headers);
+    return done;
+}
+
+/* A record starts with its length, so it is written into a writer of its own first. */
+static bool begin_record(Writer *record, int64_t timestamp_delta) {
+    record->size = 0;
+    return write_bytes(record, "\0", 1) && write_varint(record, timestamp_delta);
+}
+
+static bool write_record(Writer *writer, const Writer *record) {
+    return write_varint(writer, (int64_t)record->size) && write_bytes(writer, record->bytes, record->size);
+}
+
+/* Frees both writers. Returns the bytes of the first one, if all went well. */
+static PyObject *finish(Writer *writer, Writer *record, bool well) {
+    PyObject *result = well ? PyBytes_FromStringAndSize(writer->bytes, (Py_ssize_t)writer->size) : NULL;
+    PyMem_Free(writer->bytes);
+    PyMem_Free(record->bytes);
+    return result;
+}
+
+/* The columns are tuples, which nothing can change while they are read. */
+static PyObject *encode(PyObject *Py_UNUSED(module), PyObject *arguments) {
+    PyObject *timestamps, *keys, *values, *headers;
+    long long base_timestamp;
+    if (!PyArg_ParseTuple(arguments, "O!O!O!O!L", &PyTuple_Type, &timestamps, &PyTuple_Type, &keys, &PyTuple_Type,
+                          &values, &PyTuple_Type, &headers, &base_timestamp))
+        return NULL;
+    Py_ssize_t count = PyTuple_Size(timestamps);
+    Writer writer = {0}, record = {0};
+    bool well = (PyTuple_Size(keys) == count && PyTuple_Size(values) == count && PyTuple_Size(headers) == count) ||
+                damaged("the columns differ in length");
+    for (Py_ssize_t i = 0; well && i < count; i++) {
+        long long timestamp = PyLong_AsLongLong(PyTuple_GetItem(timestamps, i));
+        well = !(timestamp == -1 && PyErr_Occurred()) && begin_record(&record, minus(timestamp, base_timestamp)) &&
+               write_varint(&record, i) && write_field(&record, PyTuple_GetItem(keys, i)) &&
+               write_field(&record, PyTuple_GetItem(values, i)) &&
+               write_headers(&record, PyTuple_GetItem(headers, i)) && write_record(&writer, &record);
+    }
+    return finish(&writer, &record, well);
+}
+
+static PyObject *retain(PyObject *Py_UNUSED(module), PyObject *arguments) {
+    Reader reader = {0};
+    Py_buffer keep;
+    long long old_base, new_base;
+    if (!PyArg_ParseTuple(arguments, "y*y*LL", &reader.piece, &keep, &old_base, &new_base)) return NULL;
+    Writer writer = {0}, record = {0};
+    bool well = true;
+    for (Py_ssize_t i = 0; well && i < keep.len; i++) {
+        Record old;
+        well = read_record(&reader, &old);
+        if (well && ((const char *)keep.buf)[i])
+            well = begin_record(&record, minus(plus(old_base, old.timestamp_delta), new_base)) &&
+                   write_bytes(&record, address(&reader, old.after_timestamp), (size_t)(old.end - old.after_timestamp)) &&
+                   write_record(&writer, &record);
+    }
+    well = well && need_end(&reader);
+    PyBuffer_Release(&reader.piece);
+    PyBuffer_Release(&keep);
+    return finish(&writer, &record, well);
+}
+
+/* ---- The hash of keys ---- */
+
+static uint32_t little_endian(const uint8_t *bytes, Py_ssize_t length) {
+    uint32_t word = 0;
+    while (length--) word = word << 8 | bytes[length];
+    return word;
+}
+
+static PyObject *murmur2(PyObject *Py_UNUSED(module), PyObject *data) {
+    const uint32_t seed = 0x9747B28C, multiplier = 0x5BD1E995;
+    Py_buffer view;
+    if (PyObject_GetBuffer(data, &view, PyBUF_SIMPLE)) return NULL;
+    const uint8_t *bytes = view.buf;
+    Py_ssize_t left = view.len;
+    uint32_t hash = seed ^ (uint32_t)left;
+    for (; left >= 4; bytes += 4, left -= 4) {
+        uint32_t word = little_endian(bytes, 4) * multiplier;
+        hash = (hash * multiplier) ^ ((word ^ word >> 24) * multiplier);
+    }
+    if (left) hash = (hash ^ little_endian(bytes, left)) * multiplier;
+    hash = (hash ^ hash >> 13) * multiplier;
+    PyBuffer_Release(&view);
+    return PyLong_FromUnsignedLong(hash ^ hash >> 15);
+}
+
+static PyMethodDef functions[] = {
+    {"check", check, METH_VARARGS, NULL},
+    {"decode", decode, METH_VARARGS, NULL},
+    {"outline", outline, METH_VARARGS, NULL},
+    {"encode", encode, METH_VARARGS, NULL},
+    {"retain", retain, METH_VARARGS, NULL},
+    {"murmur2", murmur2, METH_O, NULL},
+    {0},
+};
+
+static PyModuleDef definition = {PyModuleDef_HEAD_INIT, .m_name = "_compiled", .m_methods = functions};
+
+PyMODINIT_FUNC PyInit__compiled(void) { return PyModuleDef_Init(&definition); }

@@ -1,0 +1,42 @@
+"""The loops over a batch's records: from the compiled module if it is there, and otherwise from its twin in Python.
+
+`twin.py` says what each function does. `BARNABAS_PURE_PYTHON=1` chooses the twin, for tests and benchmarks. A compiled
+module that is there but cannot be loaded is an error.
+"""
+
+from __future__ import annotations
+
+from importlib.util import find_spec
+from os import environ
+from typing import Final
+
+__all__ = ["COMPILED", "WHY_NOT_COMPILED", "check", "decode", "describe", "encode", "murmur2", "outline", "retain"]
+
+
+def _why_not_compiled() -> str | None:
+    if environ.get("BARNABAS_PURE_PYTHON", "") not in ("", "0"):
+        return "BARNABAS_PURE_PYTHON is set"
+    if find_spec("barnabas.protocol.records._compiled") is None:
+        return "it was installed without a C compiler or Python's headers"
+    return None
+
+
+WHY_NOT_COMPILED: Final = _why_not_compiled()
+COMPILED: Final = WHY_NOT_COMPILED is None
+
+if COMPILED:
+    from barnabas.protocol.records._compiled import (  # pyright: ignore[reportMissingModuleSource]
+        check,
+        decode,
+        encode,
+        murmur2,
+        outline,
+        retain,
+    )
+else:
+    from barnabas.protocol.records.twin import check, decode, encode, murmur2, outline, retain
+
+
+def describe() -> str:
+    """Says which of the two runs, for `barnabas --version`."""
+    return "with the compiled module" if COMPILED else f"without the compiled module: {WHY_NOT_COMPILED}"

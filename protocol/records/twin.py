@@ -1,0 +1,280 @@
+"""The functions of the compiled module in Python, for machines without a C compiler.
+
+Both give the same results and the same errors, and the tests compare them. A record is:
+
+    length | attributes (1 byte) | timestamp delta | offset delta | key | value | number of headers | headers
+
+Numbers are zigzag varints. A key, a value, and a header's name and value are each a length and that many bytes. The
+length -1 means null. Damaged records raise ValueError. Sums of timestamps and offsets wrap, as in Java.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final, TypeAlias
+
+from barnabas.protocol.types import Buffer
+
+Header: TypeAlias = tuple[str, bytes | None]
+Columns: TypeAlias = tuple[list[int], list[int], list[bytes | None], list[bytes | None], list[list[Header]]]
+"""Offsets, timestamps (ms), keys, values and headers."""
+Outline: TypeAlias = tuple[list[int], list[int], list[bytes | None], list[bool]]
+"""Offsets, timestamps (ms), keys, and whether each record is a tombstone."""
+Findings: TypeAlias = tuple[int, int, bool, list[int], list[tuple[int, int]]]
+"""See `check`."""
+
+_NO_TIMESTAMP: Final = -1
+_MOST_OFFENDERS: Final = 100
+_INT64: Final = 1 << 63
+_SEED: Final = 0x9747B28C
+_MULTIPLIER: Final = 0x5BD1E995
+_MASK: Final = 0xFFFFFFFF
+
+
+class _Reader:
+    """Reads records from bytes that may come in several pieces.
+
+    If there are several, fields are passed over and read as empty, because one field may be larger than all memory.
+    """
+
+    __slots__ = ("after_timestamp", "at", "length", "more", "passed", "piece")
+
+    def __init__(self, piece: Buffer, at: int = 0, more: Iterator[Buffer] | None = None) -> None:
+        self.piece = piece
+        self.at = at
+        self.more = more
+        self.passed = 0
+        """The size of the pieces before this one."""
+        self.length = 0
+        """The length of the last record."""
+        self.after_timestamp = 0
+        """The position after the last record's timestamp."""
+
+    def record(self) -> tuple[int, int, bytes | None, bytes | None, list[Header]]:
+        """The next record's offset delta, timestamp delta, key, value and headers."""
+        self.length = self._varint()
+        end = self.passed + self.at + self.length
+        self._skip(1)
+        timestamp_delta = self._varint(64)
+        self.after_timestamp = self.at
+        offset_delta, key, value, header_count = self._varint(), self._field(end), self._field(end), self._varint()
+        if header_count < 0:
+            raise ValueError("a record has a negative number of headers")
+        headers: list[Header] = []
+        for _ in range(header_count):
+            name = self._field(end)
+            if name is None:
+                raise ValueError("a header has no key")
+            content = self._field(end)
+            if self.more is None:
+                headers.append((name.decode(errors="replace"), content))
+        if self.passed + self.at != end:
+            raise ValueError("a record is not as long as it says")
+        return offset_delta, timestamp_delta, key, value, headers
+
+    def need_end(self) -> None:
+        if self._has_more():
+            raise ValueError("the batch has bytes after its last record")
+
+    def _has_more(self) -> bool:
+        while self.at == len(self.piece):
+            piece = None if self.more is None else next(self.more, None)
+            if piece is None:
+                return False
+            self.piece, self.at, self.passed = piece, 0, self.passed + self.at
+        return True
+
+    def _need_more(self) -> None:
+        if not self._has_more():
+            raise ValueError("the batch ends before its last record does")
+
+    def _skip(self, length: int) -> None:
+        while length > (left := len(self.piece) - self.at):
+            length -= left
+            self.at += left
+            self._need_more()
+        self.at += length
+
+    def _varint(self, bits: int = 32) -> int:
+        zigzag = shift = 0
+        while True:
+            try:
+                byte = self.piece[self.at]
+            except IndexError:
+                self._need_more()
+                continue
+            self.at += 1
+            if bits - shift < 7 and byte >> (bits - shift):
+                raise ValueError("a varint is too large")
+            zigzag |= (byte & 0x7F) << shift
+            if byte < 0x80:
+                return (zigzag >> 1) ^ -(zigzag & 1)
+            shift += 7
+
+    def _field(self, end: int) -> bytes | None:
+        length = self._varint()
+        if length == -1:
+            return None
+        start = self.at
+        if not 0 <= length <= end - self.passed - start:
+            raise ValueError("a field does not fit into its record")
+        self._skip(length)
+        return bytes(self.piece[start : self.at]) if self.more is None else b""
+
+
+def check(
+    first: Buffer,
+    more: Iterable[Buffer],
+    count: int,
+    base_timestamp: int,
+    earliest: int,
+    latest: int,
+    needs_keys: bool,
+    /,
+) -> Findings:
+    """Check that `first` and the pieces in `more` are exactly `count` records. It holds one piece at a time.
+
+    Returns the largest timestamp, the largest length of a record, and whether the offset deltas are 0, 1, 2 and so on.
+    Two lists of at most 100 offenders follow. The first has the indexes of records that need a key and have none. The
+    second has the index and timestamp of other records whose timestamp is not from `earliest` to `latest`.
+    """
+    reader = _Reader(first, more=iter(more))
+    max_timestamp, max_length, in_order = _NO_TIMESTAMP, 0, True
+    keyless: list[int] = []
+    untimely: list[tuple[int, int]] = []
+    for index in range(count):
+        offset_delta, timestamp_delta, key, _, _ = reader.record()
+        timestamp = _wrapped(base_timestamp + timestamp_delta)
+        max_timestamp, max_length = max(max_timestamp, timestamp), max(max_length, reader.length)
+        in_order &= offset_delta == index
+        if needs_keys and key is None:
+            if len(keyless) < _MOST_OFFENDERS:
+                keyless.append(index)
+        elif timestamp != _NO_TIMESTAMP and not earliest <= timestamp <= latest and len(untimely) < _MOST_OFFENDERS:
+            untimely.append((index, timestamp))
+    reader.need_end()
+    return max_timestamp, max_length, in_order, keyless, untimely
+
+
+def decode(data: Buffer, position: int, count: int, base_offset: int, base_timestamp: int, /) -> tuple[int, Columns]:
+    """Up to `count` records from `position` on, and the position after them.
+
+    It stops before a damaged record, and raises only if that is the first one. As in Java, bytes in a header's name
+    that are not UTF-8 become U+FFFD.
+    """
+    if not 0 <= position <= len(data):
+        raise ValueError("the position is outside the batch")
+    reader = _Reader(data, position)
+    columns: Columns = ([], [], [], [], [])
+    offsets, timestamps, keys, values, all_headers = columns
+    for index in range(count):
+        try:
+            offset_delta, timestamp_delta, key, value, headers = reader.record()
+        except ValueError:
+            if not index:
+                raise
+            break
+        position = reader.at
+        offsets.append(_wrapped(base_offset + offset_delta))
+        timestamps.append(_wrapped(base_timestamp + timestamp_delta))
+        keys.append(key)
+        values.append(value)
+        all_headers.append(headers)
+    return position, columns
+
+
+def outline(data: Buffer, position: int, count: int, base_offset: int, base_timestamp: int, /) -> tuple[int, Outline]:
+    """Like `decode`, without values and headers."""
+    position, (offsets, timestamps, keys, values, _) = decode(data, position, count, base_offset, base_timestamp)
+    return position, (offsets, timestamps, keys, [value is None for value in values])
+
+
+def encode(
+    timestamps: tuple[int, ...],
+    keys: tuple[Buffer | None, ...],
+    values: tuple[Buffer | None, ...],
+    headers: tuple[Sequence[tuple[str, Buffer | None]], ...],
+    base_timestamp: int,
+    /,
+) -> bytes:
+    """The records with these fields, and the offset deltas 0, 1, 2 and so on."""
+    if not len(timestamps) == len(keys) == len(values) == len(headers):
+        raise ValueError("the columns differ in length")
+    output = bytearray()
+    for index, timestamp in enumerate(timestamps):
+        write_record(output, timestamp - base_timestamp, index, keys[index], values[index], headers[index])
+    return bytes(output)
+
+
+def retain(data: Buffer, keep: Buffer, old_base: int, new_base: int, /) -> bytes:
+    """The records whose byte in `keep` is not 0, with timestamp deltas from `new_base` instead of `old_base`."""
+    reader, output = _Reader(data), bytearray()
+    for stays in keep:
+        timestamp_delta = reader.record()[1]
+        if stays:
+            record = _begin_record(old_base + timestamp_delta - new_base)
+            record += data[reader.after_timestamp : reader.at]
+            _write_field(output, record)
+    reader.need_end()
+    return bytes(output)
+
+
+def murmur2(data: Buffer, /) -> int:
+    """The 32-bit MurmurHash2 of `data`, unsigned, with the seed that Kafka's clients use."""
+    length = len(data)
+    value = _SEED ^ length
+    whole = length & ~3
+    for position in range(0, whole, 4):
+        word = int.from_bytes(data[position : position + 4], "little") * _MULTIPLIER & _MASK
+        word = (word ^ word >> 24) * _MULTIPLIER & _MASK
+        value = value * _MULTIPLIER & _MASK ^ word
+    if whole < length:
+        value = (value ^ int.from_bytes(data[whole:], "little")) * _MULTIPLIER & _MASK
+    value = (value ^ value >> 13) * _MULTIPLIER & _MASK
+    return value ^ value >> 15
+
+
+def write_record(
+    output: bytearray,
+    timestamp_delta: int,
+    offset_delta: int,
+    key: Buffer | None,
+    value: Buffer | None,
+    headers: Sequence[tuple[str, Buffer | None]],
+) -> None:
+    """Append one record. The compiled module has no such function: `BatchBuilder` always uses this one."""
+    record = _begin_record(timestamp_delta)
+    _write_varint(record, offset_delta)
+    _write_field(record, key)
+    _write_field(record, value)
+    _write_varint(record, len(headers))
+    for name, content in headers:
+        _write_field(record, name.encode())
+        _write_field(record, content)
+    _write_field(output, record)
+
+
+def _begin_record(timestamp_delta: int) -> bytearray:
+    record = bytearray(1)
+    _write_varint(record, _wrapped(timestamp_delta))
+    return record
+
+
+def _write_varint(output: bytearray, number: int) -> None:
+    zigzag = (number << 1) ^ (number >> 63)
+    while zigzag > 0x7F:
+        output.append(zigzag & 0x7F | 0x80)
+        zigzag >>= 7
+    output.append(zigzag)
+
+
+def _write_field(output: bytearray, data: Buffer | None) -> None:
+    if data is None:
+        output.append(1)
+        return
+    _write_varint(output, len(data))
+    output += data
+
+
+def _wrapped(number: int) -> int:
+    return number if -_INT64 <= number < _INT64 else (number + _INT64) % (2 * _INT64) - _INT64

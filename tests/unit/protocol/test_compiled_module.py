@@ -1,0 +1,127 @@
+"""The compiled module does what its twin does, on valid and on damaged records, and harms no memory."""
+
+import gc
+import os
+import subprocess
+import sys
+from contextlib import suppress
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from barnabas.protocol.records import _compiled, twin
+from record_fuzz import INT64, SOURCE, compare, fuzz
+
+numbers = st.integers(-100, 100) | st.integers(-INT64, INT64 - 1)
+fields = st.none() | st.binary(max_size=80) | st.just(bytes(9000))
+rows = st.lists(st.tuples(numbers, fields, fields, st.lists(st.tuples(st.text(max_size=5), fields), max_size=3)))
+both = pytest.mark.parametrize("module", [_compiled, twin], ids=["compiled", "twin"])
+
+
+def columns_of(records):
+    return tuple(zip(*records, strict=True)) or ((), (), (), ())
+
+
+@given(rows, numbers)
+def test_both_write_the_same_and_read_it_back(records, base):
+    data = _compiled.encode(*columns_of(records), base)
+    assert data == twin.encode(*columns_of(records), base)
+    expected = (list(range(7, 7 + len(records))), *map(list, columns_of(records)))
+    for module in (_compiled, twin):
+        assert module.decode(data, 0, len(records), 7, base) == (len(data), expected)
+
+
+@given(rows, numbers, st.data())
+def test_both_find_the_same_in_valid_and_damaged_records(records, base, draws):
+    data = bytearray(twin.encode(*columns_of(records), base))
+    places = st.integers(0, len(data))
+    for at, size, other in draws.draw(
+        st.lists(st.tuples(places, st.integers(0, 2), st.binary(max_size=2)), max_size=3)
+    ):
+        data[at : at + size] = other
+    count = len(records) + draws.draw(st.sampled_from([0, 0, 0, 1, -1]))
+    cuts = draws.draw(st.lists(st.integers(0, len(data)), max_size=6))
+    compare(_compiled, data, count, base, cuts, draws.draw(st.binary(min_size=len(records), max_size=len(records))))
+
+
+@both
+def test_a_check_names_the_first_hundred_offenders_of_each_kind(module):
+    data = module.encode(*columns_of([(5, None, b"", ()), (11, b"", b"", ()), (-1, b"", b"abc", ())] * 150), 0)
+    untimely = [(index, 11) for index in range(1, 300, 3)]
+    assert module.check(data, (), 450, 0, 0, 10, True) == (11, 10, True, list(range(0, 300, 3)), untimely)
+
+
+@both
+def test_retained_records_keep_their_offsets_and_timestamps(module):
+    data = module.encode(*columns_of([(5, b"a", b"1", ()), (6, b"b", b"2", ()), (7, b"c", None, [("h", b"3")])]), 5)
+    kept = module.retain(data, b"\1\0\1", 5, 1 << 40)
+    columns = ([0, 2], [5, 7], [b"a", b"c"], [b"1", None], [[], [("h", b"3")]])
+    assert module.decode(kept, 0, 2, 0, 1 << 40) == (len(kept), columns)
+
+
+@both
+@pytest.mark.parametrize("row", [("1", None, None, ()), (1, "key", None, ()), (1, None, 5, ()), (1, None, None, None)])
+def test_a_field_of_a_wrong_type_is_refused(module, row):
+    with pytest.raises(TypeError):
+        module.encode(*columns_of([row]), 0)
+
+
+@both
+def test_an_error_of_the_pieces_is_passed_on(module):
+    def pieces():
+        yield b"\x0c\0"
+        raise KeyError("no more")
+
+    with pytest.raises(KeyError, match="no more"):
+        module.check(b"", pieces(), 1, 0, 0, 0, False)
+
+
+def test_no_call_keeps_memory_or_a_buffer():
+    good = [(1 << 40, b"key", b"value", [("name", b"content")])] * 3
+
+    def calls():
+        data = bytearray(_compiled.encode(*columns_of(good), 0))
+        for count in (3, 4, 2):
+            compare(_compiled, data, count, 1 << 50, [5, 9], b"\1" * count)
+            with suppress(ValueError):
+                _compiled.check(data, [data], count, 0, 0, 0, True)
+        for header in (("name", 5), (5, b""), ("\ud800", b""), ("alone",), None):
+            with pytest.raises((TypeError, UnicodeEncodeError)):
+                _compiled.encode(*columns_of([*good, (0, data, None, [header])]), 0)
+        data.clear()  # raises BufferError while anything has a view of it
+
+    def blocks_after(rounds):
+        for _ in range(rounds):
+            calls()
+        gc.collect()
+        return sys.getallocatedblocks()
+
+    before = blocks_after(50)
+    assert blocks_after(300) - before < 150
+
+
+@pytest.mark.parametrize(("value", "module"), [("", "_compiled"), ("0", "_compiled"), ("1", "twin")])
+def test_a_variable_chooses_the_twin(value, module):
+    program = "from barnabas.protocol.records import codec; print(codec.decode.__module__)"
+    said = subprocess.check_output([sys.executable, "-c", program], env=os.environ | {"BARNABAS_PURE_PYTHON": value})
+    assert said.decode().strip() == f"barnabas.protocol.records.{module}"
+
+
+def test_the_sanitizers_find_nothing():
+    done = fuzz(1, 500)
+    assert done.stdout.endswith("500 seeds from 1 on passed\n"), done.stderr + done.stdout[-20:]
+
+
+@pytest.mark.parametrize(
+    ("right", "wrong", "report"),
+    [
+        ("reader->at == reader->piece.len && !need", "reader->at == reader->piece.len + 1 && !need", "Sanitizer"),
+        ("(int64_t)((uint64_t)a + (uint64_t)b)", "a + b", "signed integer overflow"),
+    ],
+    ids=["a byte too far", "an overflow"],
+)
+def test_the_sanitizers_find_a_deliberate_bug(right, wrong, report, tmp_path):
+    source = tmp_path / "_compiled.c"
+    source.write_text(SOURCE.read_text().replace(right, wrong))
+    assert report in fuzz(1, 500, source).stderr
