@@ -13,7 +13,6 @@ import contextlib
 import pstats
 import signal
 import subprocess
-import sys
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
@@ -27,14 +26,7 @@ from bench.workloads.driver import SETTINGS, driving
 
 WINDOWS = 3
 TOP = 40
-UNDER_CPROFILE = """
-import cProfile, runpy, signal, sys
-profile, file = cProfile.Profile(), sys.argv[1]
-signal.signal(signal.SIGUSR1, lambda *_: profile.enable())
-signal.signal(signal.SIGUSR2, lambda *_: profile.dump_stats(file))
-del sys.argv[:2]
-runpy.run_path(sys.argv[0], run_name="__main__")
-"""
+PROFILED = Path(contenders.__file__).with_name("profiled")
 
 
 @contextlib.contextmanager
@@ -109,7 +101,8 @@ def main() -> None:
         parser.error("--calls takes one load, on the working tree")
     contender = contenders.barnabas_at(options.commit) if options.commit else contenders.barnabas()
     if options.calls:
-        contender = replace(contender, run=(sys.executable, "-c", UNDER_CPROFILE, str(options.calls), *contender.run))
+        hook = {"PYTHONPATH": str(PROFILED), "BENCH_PROFILE_FILE": str(options.calls.absolute())}
+        contender = replace(contender, environment=hook)
     settings = {**SETTINGS, **dict(each.split("=", 1) for each in options.set)}
     with started(contender, options.nodes, settings) as cluster:
         for name in options.loads:

@@ -42,8 +42,8 @@ PAUSABLE = {
 """With these settings, nodes that were paused together do not take each other for dead."""
 
 
-class NotReady(Exception):
-    """A cluster did not start. The text has the end of each node's log."""
+class NodeFailure(Exception):
+    """A node ended, or did not get ready. The text has the end of each node's log."""
 
 
 @dataclass(slots=True)
@@ -145,9 +145,16 @@ class Cluster:
         """Return when a client sees all brokers."""
         deadline = time.monotonic() + START_SECONDS
         while not (all(map(self._listens, self.nodes)) and self._brokers_seen(login) == self.size):
-            if time.monotonic() > deadline or any(process.poll() is not None for process in self.processes.values()):
-                raise NotReady(f"{self.name} did not start\n{self.last_words()}")
+            self.check_alive()
+            if time.monotonic() > deadline:
+                raise NodeFailure(f"{self.name} did not start\n{self.last_words()}")
             time.sleep(0.02)
+
+    def check_alive(self) -> None:
+        """Raises NodeFailure if a node has ended by itself."""
+        for node, process in self.processes.items():
+            if process.poll() is not None:
+                raise NodeFailure(f"node {node} of {self.name} ended with {process.returncode}\n{self.last_words()}")
 
     def last_words(self) -> str:
         """The end of each node's log."""

@@ -8,10 +8,13 @@ from __future__ import annotations
 import contextlib
 import itertools
 import multiprocessing
+import os
+import signal
 import time
 from collections.abc import Iterator
-from concurrent.futures import ProcessPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, wait
 
+from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 
 from bench.servers.cluster import Cluster
@@ -41,7 +44,10 @@ _clients: dict[str, Client] = {}
 def _run(load: str, bootstrap: str, topic: str, seconds: float) -> Work:
     if load not in _clients:
         _clients[load] = LOADS[load].client(bootstrap)
-    return _clients[load].run(topic, seconds)
+    try:
+        return _clients[load].run(topic, seconds)
+    except KafkaException as error:  # it cannot be pickled
+        raise RuntimeError(f"a client of the load {load} failed: {error}") from error
 
 
 class Driver:
@@ -87,7 +93,10 @@ class Driver:
         self._topic = None
 
     def _work(self, topic: str, seconds: float) -> Work:
-        return self._process.submit(_run, self._load.name, self.cluster.bootstrap, topic, seconds).result()
+        running = self._process.submit(_run, self._load.name, self.cluster.bootstrap, topic, seconds)
+        while not wait([running], timeout=1).done:
+            self.cluster.check_alive()
+        return running.result()
 
 
 class CompactionDriver(Driver):
@@ -126,4 +135,9 @@ class CompactionDriver(Driver):
 def driving(cluster: Cluster, load: Load) -> Iterator[Driver]:
     """A driver whose clients end with the block."""
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
-        yield (CompactionDriver if load is COMPACTION else Driver)(cluster, load, process)
+        pid = process.submit(os.getpid).result()
+        try:
+            yield (CompactionDriver if load is COMPACTION else Driver)(cluster, load, process)
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)  # librdkafka would wait for a server that is paused or gone
