@@ -94,7 +94,7 @@ NOUNS: Final[Mapping[str, str]] = {
     "token": "barnabas.cli.security.token",
     "acl": "barnabas.cli.security.acl",
     "quota": "barnabas.cli.security.quota",
-    "doctor": "barnabas.cli.doctor.command",
+    "doctor": "barnabas.cli.cluster.doctor",
     "top": "barnabas.cli.top.command",
     "perf": "barnabas.cli.perf.command",
     "size": "barnabas.cli.size.command",

@@ -15,7 +15,6 @@ _UNITS: Final[Mapping[str, int]] = {
     **{prefix + suffix: 1000**power for power, prefix in enumerate("kmgtp", start=1) for suffix in ("", "b")},
     **{prefix + "ib": 1024**power for power, prefix in enumerate("kmgtp", start=1)},
 }
-_NAMES: Final = ("B", "kB", "MB", "GB", "TB", "PB")
 
 
 def parse_bytes(text: str, option: str) -> int:
@@ -25,12 +24,3 @@ def parse_bytes(text: str, option: str) -> int:
     if found is None or factor is None or float(found["number"]) == 0:
         raise UsageError(f"{option} {text!r} is not an amount such as 500kB, 10MB or 1GiB")
     return round(float(found["number"]) * factor)
-
-
-def bytes_text(count: float) -> str:
-    """An amount for people, with at most three digits before the decimal point, and one after it if useful."""
-    power = 0
-    while power + 1 < len(_NAMES) and count >= 999.95:
-        count /= 1000
-        power += 1
-    return f"{count:.1f}".removesuffix(".0") + f" {_NAMES[power]}"

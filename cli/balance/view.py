@@ -6,12 +6,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from barnabas.cli.arguments.quantities import bytes_text
 from barnabas.cli.balance.load import ClusterLoad
 from barnabas.cli.terminal.output import show_table
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import Move
+from barnabas.operations.wording import bytes_text
 
 _ROWS: Final = 20
 

@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from barnabas.cli.arguments.options import AsJson, noun
-from barnabas.cli.arguments.quantities import bytes_text, parse_bytes
+from barnabas.cli.arguments.quantities import parse_bytes
 from barnabas.cli.balance.command import LOOK_SECONDS, Throttle, Wait, Watch, plan_for
 from barnabas.cli.balance.load import ClusterLoad, look
 from barnabas.cli.balance.moves import FirstStep, listed, look_at_idle, offer, with_errors
@@ -21,6 +21,7 @@ from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.terminal.output import show_failures, show_json
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
+from barnabas.operations.wording import bytes_text
 
 app = noun("Empty a broker, or fill a new one.")
 

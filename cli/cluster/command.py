@@ -12,12 +12,12 @@ from barnabas.cli.confirmation import Yes, confirm, named
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import UsageError
-from barnabas.cli.snapshot import share_of
 from barnabas.cli.terminal.output import Done, show_json, show_outcomes, show_table
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin, ClusterDescription, TopicDescription
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
+from barnabas.operations.snapshot import share_of
 from barnabas.protocol.errors import ErrorCode
 
 app = noun("The cluster as a whole.")

@@ -6,12 +6,12 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from barnabas.cli.snapshot import ELECTION_SECONDS
 from barnabas.cli.terminal.output import error_json, show_each, show_failures, show_json, show_table
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin, GroupDescription, GroupListing
 from barnabas.client.errors import ClientError
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.operations.snapshot import ELECTION_SECONDS
 
 
 def show_list(groups: Sequence[GroupListing], *, as_json: bool) -> None:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from barnabas.cli.arguments.quantities import bytes_text
 from barnabas.cli.perf.loads import Plan
 from barnabas.cli.perf.measures import PERCENTILES, Measured, Times
 from barnabas.cli.terminal.output import show_json
 from barnabas.cli.terminal.wrapping import say
+from barnabas.operations.wording import bytes_text
 
 _BAR: Final = 24
 

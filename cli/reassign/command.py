@@ -10,7 +10,7 @@ import typer
 
 from barnabas.cli.arguments.durations import duration_text
 from barnabas.cli.arguments.options import AsJson, noun
-from barnabas.cli.arguments.quantities import bytes_text, parse_bytes
+from barnabas.cli.arguments.quantities import parse_bytes
 from barnabas.cli.confirmation import Yes, confirm
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
@@ -34,6 +34,7 @@ from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
+from barnabas.operations.wording import bytes_text
 
 app = noun("Move partitions to other brokers, with the plans of kafka-reassign-partitions.")
 

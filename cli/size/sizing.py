@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from barnabas.cli.arguments.durations import duration_text
-from barnabas.cli.arguments.quantities import bytes_text
+from barnabas.operations.wording import bytes_text
 
 _MS: Final = 1000
 

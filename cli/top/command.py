@@ -12,13 +12,13 @@ import typer
 from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
-from barnabas.cli.snapshot import Snapshot, take
 from barnabas.cli.terminal.output import show_json
 from barnabas.cli.top.frame import Frame, make_frame
 from barnabas.cli.top.keys import wait_for_q
-from barnabas.cli.topic.moving import with_moves
 from barnabas.client.admin import Admin
 from barnabas.client.errors import ClientError
+from barnabas.operations.moving_topics import with_moves
+from barnabas.operations.snapshot import Snapshot, take
 
 app = noun()
 

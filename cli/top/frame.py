@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
-from barnabas.cli.snapshot import Snapshot, share_of
 from barnabas.client.metadata import NO_LEADER, PartitionView
 from barnabas.client.offsets import Place
+from barnabas.operations.snapshot import Snapshot, share_of
 
 
 @dataclass(frozen=True, slots=True)

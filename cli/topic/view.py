@@ -8,10 +8,10 @@ from typing import Any
 
 from barnabas.cli.terminal.output import show_each, show_json, show_table
 from barnabas.cli.terminal.wrapping import say
-from barnabas.cli.topic.moving import with_moves
 from barnabas.client.admin import TOPIC, Admin, ConfigValue, TopicDescription
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import NO_LEADER, PartitionView
+from barnabas.operations.moving_topics import with_moves
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,13 +14,13 @@ import pytest
 import trio
 
 import tls
-from barnabas.cli.doctor.security import ask_certificate_end
 from barnabas.cli.secure.access import ClientAccess
 from barnabas.client.admin.delegation_tokens import DelegationToken
 from barnabas.client.blocking import clients
 from barnabas.client.errors import AuthenticationFailed, BrokerError, ClientError
 from barnabas.client.security import SecuritySettings
 from barnabas.net.addresses import parse_host_port
+from barnabas.operations.doctor.security import ask_certificate_end
 from barnabas.testing import cluster, embedded
 from barnabas.testing.processes import free_base_port
 from waiting import SECONDS, eventually

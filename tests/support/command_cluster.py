@@ -277,8 +277,8 @@ class CommandScenario:
         monkeypatch.chdir(FOLDER)
         monkeypatch.setattr("barnabas.cli.transaction.command._now_ms", lambda: NOW_MS)
         monkeypatch.setattr("barnabas.cli.cluster.quorum._now_ms", lambda: NOW_MS)
-        monkeypatch.setattr("barnabas.cli.doctor.examine.connect", _connect)
-        monkeypatch.setattr("barnabas.cli.doctor.examine.is_another_node", _is_another_node)
+        monkeypatch.setattr("barnabas.operations.doctor.examine.connect", _connect)
+        monkeypatch.setattr("barnabas.operations.doctor.examine.is_another_node", _is_another_node)
 
     def execute(self, line: str) -> list[str]:
         """What a line comes to."""

@@ -7,11 +7,6 @@ from collections.abc import Mapping
 
 import pytest
 
-from barnabas.cli.doctor import nodes, partitions, placement, quorum, security, settings
-from barnabas.cli.doctor.causes import causes
-from barnabas.cli.doctor.command import judge
-from barnabas.cli.doctor.finding import Examination, Finding, Severity, Unreachable, listed
-from barnabas.cli.snapshot import Snapshot
 from barnabas.client.admin import (
     BrokerDescription,
     ClusterDescription,
@@ -22,6 +17,12 @@ from barnabas.client.admin import (
 from barnabas.client.admin_types import BrokerDisks, ClockReading, LogDirectoryDescription, SetAsideLog
 from barnabas.client.metadata import NO_LEADER, Node, PartitionView
 from barnabas.client.offsets import Place
+from barnabas.operations.doctor import nodes, partitions, placement, quorum, security, settings
+from barnabas.operations.doctor.causes import causes
+from barnabas.operations.doctor.diagnosis import judge
+from barnabas.operations.doctor.finding import Examination, Finding, Severity, Unreachable
+from barnabas.operations.snapshot import Snapshot
+from barnabas.operations.wording import listed
 from command_harness import partition
 
 GOOD = {"min.insync.replicas": "2", "unclean.leader.election.enable": "false"}

@@ -9,10 +9,6 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from barnabas.cli.doctor import partitions, quorum
-from barnabas.cli.doctor.controllers import ask_controllers
-from barnabas.cli.doctor.examine import examine
-from barnabas.cli.doctor.finding import ControllerDoor
 from barnabas.client.admin import (
     ClusterDescription,
     ConfigValue,
@@ -25,6 +21,10 @@ from barnabas.client.errors import BrokerError, ClientError, NoBrokersAvailable
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.metadata import NO_LEADER, Node
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.operations.doctor import partitions, quorum
+from barnabas.operations.doctor.controllers import ask_controllers
+from barnabas.operations.doctor.examine import examine
+from barnabas.operations.doctor.finding import ControllerDoor
 from barnabas.protocol.errors import ErrorCode
 from command_harness import FakeAdmin, Run, partition
 
@@ -80,9 +80,9 @@ def cluster(monkeypatch: pytest.MonkeyPatch) -> FakeCluster:
     async def is_another_node(admin: FakeCluster, node: Node) -> bool:
         return node.id in fake.misplaced
 
-    monkeypatch.setattr("barnabas.cli.doctor.examine.connect", connect)
-    monkeypatch.setattr("barnabas.cli.doctor.examine.is_another_node", is_another_node)
-    monkeypatch.setattr("barnabas.cli.doctor.examine._SETTLE_SECONDS", 0.0)
+    monkeypatch.setattr("barnabas.operations.doctor.examine.connect", connect)
+    monkeypatch.setattr("barnabas.operations.doctor.examine.is_another_node", is_another_node)
+    monkeypatch.setattr("barnabas.operations.doctor.examine._SETTLE_SECONDS", 0.0)
     monkeypatch.setattr("barnabas.cli.connection.session.Admin", fake)
     return fake
 

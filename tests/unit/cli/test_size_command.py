@@ -6,9 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from barnabas.cli.arguments.quantities import bytes_text, parse_bytes
+from barnabas.cli.arguments.quantities import parse_bytes
 from barnabas.cli.failures import UsageError
 from barnabas.cli.size.sizing import Capacity, Load, calculate
+from barnabas.operations.wording import bytes_text
 from command_harness import Run
 
 DAY_MS = 86_400_000

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 import pytest
 from rich.console import Console
 
-from barnabas.cli.snapshot import Snapshot
 from barnabas.cli.top.frame import Frame, GroupRow, TopicRow, make_frame
 from barnabas.cli.top.view import draw
 from barnabas.client.admin import BrokerDescription, ClusterDescription, GroupListing, TopicDescription
@@ -16,6 +15,7 @@ from barnabas.client.errors import NoBrokersAvailable
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.metadata import NO_LEADER, Node
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.operations.snapshot import Snapshot
 from command_harness import FakeAdmin, Run, partition
 
 BROKERS = ClusterDescription(

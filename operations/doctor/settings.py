@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
-from barnabas.cli.doctor.finding import Examination, Finding, Severity, counted, listed, named_brokers
 from barnabas.client.admin import TopicDescription
+from barnabas.operations.doctor.finding import Examination, Finding, Severity
+from barnabas.operations.wording import counted, listed, named_brokers
 
 _ENOUGH: Final = 3
 """The number of replicas for data that must not be lost."""

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from barnabas.cli.doctor.finding import Examination, Finding, Severity, counted, listed, named_brokers
 from barnabas.client.admin import TopicDescription
 from barnabas.client.metadata import NO_LEADER, PartitionView
+from barnabas.operations.doctor.finding import Examination, Finding, Severity
+from barnabas.operations.wording import counted, listed, named_brokers
 
 _LEAST_GROWTH: Final = 1
 """Offsets by which a group's lag must grow between two snapshots."""

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from statistics import median_low
 from typing import Final
 
-from barnabas.cli.arguments.quantities import bytes_text
-from barnabas.cli.doctor.finding import Examination, Finding, Severity, counted, listed, named_brokers
 from barnabas.client.admin_types import BrokerDisks, ClockReading
 from barnabas.client.metadata import NO_LEADER
+from barnabas.operations.doctor.finding import Examination, Finding, Severity
+from barnabas.operations.wording import bytes_text, counted, listed, named_brokers
 
 _APART_SECONDS: Final = 1.0
 """Clocks that are synchronised over the network differ by only milliseconds."""

@@ -6,8 +6,9 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from barnabas.cli.doctor.finding import Examination, Finding, Severity, counted, listed, named_brokers
 from barnabas.client.metadata import NO_LEADER, PartitionView
+from barnabas.operations.doctor.finding import Examination, Finding, Severity
+from barnabas.operations.wording import counted, listed, named_brokers
 
 _IMBALANCE_PERCENT: Final = 10
 """The same as leader.imbalance.per.broker.percentage."""

@@ -7,7 +7,8 @@ from dataclasses import dataclass, field
 from itertools import groupby
 from operator import attrgetter
 
-from barnabas.cli.doctor.finding import Finding, Severity, listed
+from barnabas.operations.doctor.finding import Finding, Severity
+from barnabas.operations.wording import listed
 
 
 @dataclass(frozen=True, slots=True)

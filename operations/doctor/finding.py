@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 
-from barnabas.cli.snapshot import Snapshot
 from barnabas.client.admin import BrokerDisks, QuorumDescription
 from barnabas.client.admin_types import ClockReading
+from barnabas.operations.snapshot import Snapshot
 
 
 class Severity(Enum):
@@ -80,21 +80,3 @@ class Examination:
     """When the certificate of each broker's listener expires, in seconds since 1970."""
     controllers: tuple[ControllerDoor, ...] | None = None
     """Checked only if no broker got an answer from the active controller."""
-
-
-def listed(items: Iterable[object], *, most: int = 8) -> str:
-    """`1, 2, 3 and 4 more`."""
-    texts = [str(item) for item in items]
-    more = f" and {len(texts) - most} more" if len(texts) > most else ""
-    return ", ".join(texts[:most]) + more
-
-
-def named_brokers(ids: Iterable[int]) -> str:
-    """`broker 1`, `brokers 1, 2`."""
-    found = sorted(ids)
-    return f"broker{'' if len(found) == 1 else 's'} {listed(found)}"
-
-
-def counted(count: int, noun: str) -> str:
-    """`1 partition`, `2 partitions`."""
-    return f"{count} {noun}{'' if count == 1 else 's'}"

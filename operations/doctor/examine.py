@@ -10,16 +10,16 @@ from typing import Final
 
 import trio
 
-from barnabas.cli.doctor.controllers import ask_controllers
-from barnabas.cli.doctor.finding import ControllerDoor, Examination, Unreachable
-from barnabas.cli.doctor.security import ask_certificate_end, encrypted_ports
-from barnabas.cli.snapshot import Snapshot, is_gone, take
-from barnabas.cli.topic.moving import with_moves
 from barnabas.client.admin import BROKER, TOPIC, Admin, BrokerDescription, BrokerDisks, TopicDescription
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import NO_LEADER, Node, PartitionView
 from barnabas.client.network.connection import ConnectionLost, WrongNode
 from barnabas.net.addresses import host_port_text, parse_host_port
+from barnabas.operations.doctor.controllers import ask_controllers
+from barnabas.operations.doctor.finding import ControllerDoor, Examination, Unreachable
+from barnabas.operations.doctor.security import ask_certificate_end, encrypted_ports
+from barnabas.operations.moving_topics import with_moves
+from barnabas.operations.snapshot import Snapshot, is_gone, take
 from barnabas.protocol.errors import ErrorCode
 
 _CONNECT_SECONDS: Final = 3.0

@@ -11,8 +11,9 @@ from typing import Final
 
 import trio
 
-from barnabas.cli.doctor.finding import Examination, Finding, Severity, listed, named_brokers
 from barnabas.net.addresses import is_loopback
+from barnabas.operations.doctor.finding import Examination, Finding, Severity
+from barnabas.operations.wording import listed, named_brokers
 from barnabas.server.quorum.config import bootstrap_servers
 from barnabas.server.settings.endpoints import (
     ListenerAddress,

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from barnabas.cli.doctor.finding import ControllerDoor, Examination, Finding, Severity, counted, listed
 from barnabas.client.admin import QuorumDescription, QuorumReplica
+from barnabas.operations.doctor.finding import ControllerDoor, Examination, Finding, Severity
+from barnabas.operations.wording import counted, listed
 
 _BEHIND_MS: Final = 10_000
 """A voter is behind if it last caught up with the leader longer ago than this."""

@@ -1,0 +1,5 @@
+"""The doctor: what is wrong with a cluster, and what to do.
+
+`diagnosis` is the entry. `examine` collects the data. `partitions`, `placement`, `nodes`, `settings`, `security` and
+`quorum` check it, and `causes` groups the findings by cause (all pure functions). It changes nothing in the cluster.
+"""

@@ -1,0 +1,95 @@
+"""Examines a cluster, runs all checks, and orders their findings."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from barnabas.client.admin import Admin
+from barnabas.operations.doctor import nodes, partitions, placement, quorum, security, settings
+from barnabas.operations.doctor.causes import Cause, causes
+from barnabas.operations.doctor.examine import examine
+from barnabas.operations.doctor.finding import Examination, Finding, Severity
+from barnabas.operations.wording import listed
+
+_BROKER: Final = re.compile(r"\bbroker (\d+)\b")
+_FORBIDDEN: Final = "_AUTHORIZATION_FAILED"
+_UNSEEN: Final = "there may be problems that cannot be seen"
+_CHECKS = (partitions.check, placement.check, nodes.check, quorum.check, settings.check, security.check)
+
+
+@dataclass(frozen=True, slots=True)
+class Diagnosis:
+    """The doctor's findings, the worst first, and the data that they rest on."""
+
+    seen: Examination
+    findings: Sequence[Finding]
+
+    @property
+    def is_healthy(self) -> bool:
+        """Whether there are no errors and no warnings."""
+        return all(finding.severity is Severity.NOTE for finding in self.findings)
+
+    @property
+    def causes(self) -> list[Cause]:
+        """The same findings, each under the one that explains it."""
+        return causes(self.findings)
+
+    @property
+    def checked(self) -> dict[str, int]:
+        """The numbers of brokers, topics, partitions and groups."""
+        snapshot = self.seen.snapshot
+        return {
+            "brokers": len(snapshot.cluster.brokers),
+            "topics": len(snapshot.topics),
+            "partitions": sum(len(topic.partitions) for topic in snapshot.topics),
+            "groups": len(snapshot.committed),
+        }
+
+
+async def diagnose(admin: Admin, *, between: float = 0.0) -> Diagnosis:
+    """Find what does not work, and what the next failure would break. Raises ClientError if no broker answers.
+
+    With `between`, look twice, that many seconds apart, to find the groups whose lag grows.
+    """
+    seen = await examine(admin, between)
+    return Diagnosis(seen, judge(seen))
+
+
+def judge(seen: Examination) -> list[Finding]:
+    """The findings of all checks, the worst first."""
+    found = [finding for check in _CHECKS for finding in check(seen)]
+    forbidden = [what for what in seen.failures if _FORBIDDEN in what]
+    if forbidden:
+        found.append(_not_allowed(forbidden))
+    found += [_not_checked(seen, what) for what in seen.failures if what not in forbidden]
+    order = list(Severity)
+    return sorted(found, key=lambda finding: order.index(finding.severity))
+
+
+def _not_checked(seen: Examination, what: str) -> Finding:
+    return Finding(
+        Severity.WARNING,
+        "not-checked",
+        what.partition(":")[0],
+        what,
+        _UNSEEN,
+        "check that the brokers run and that you have access; then try again",
+        due_to=frozenset(map(int, _BROKER.findall(what))) or frozenset(each.broker for each in seen.unreachable),
+    )
+
+
+def _not_allowed(failures: Sequence[str]) -> Finding:
+    """One finding for everything that the user may not see, because the fix is the same."""
+    things = [what.partition(_FORBIDDEN)[0].rpartition(":")[0].rpartition(": ")[2] for what in failures]
+    return Finding(
+        Severity.WARNING,
+        "not-checked",
+        "your user",
+        f"may not look at everything: {listed(dict.fromkeys(things))}",
+        _UNSEEN,
+        "log in as a super user, or grant this user access: barnabas acl allow USER describe,describe-configs "
+        "--cluster --topic '*'; barnabas acl allow USER describe --group '*'",
+    )
