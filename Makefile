@@ -30,7 +30,7 @@ simulate: $(VENV)/installed-dev
 
 # The client library alone against unkind brokers of all releases of Apache Kafka since 2.1: SEEDS=n from FIRST=n on.
 simulate-clients: $(VENV)/installed-dev
-	PYTHONPATH=tests/support $(BIN)/python -m tests.simulation.client_conversation $(or $(FIRST),1) $(or $(SEEDS),50)
+	$(BIN)/python -m tests.simulation.client.conversation $(or $(FIRST),1) $(or $(SEEDS),50)
 
 # Checks that the simulation finds every deliberate bug. It takes about a quarter of an hour, and longer once seeds are stale.
 # `python -m tests.simulation.mutants WORD` prints a new seed for each bug with that word in its name.

@@ -131,7 +131,7 @@ def measure(results: dict[str, Results], options: argparse.Namespace, *, beside_
         benchmarks.embedded(results["Barnabas"])
     run("Barnabas", barnabas, results["Barnabas"], *wanted)
     if beside_kafka:
-        from apache_kafka import missing
+        from tests.support.kafka.apache_kafka import missing
 
         if (why := missing()) is not None:
             print(f"without Apache Kafka: {why}", file=sys.stderr)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import sys
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager
@@ -14,10 +13,7 @@ from typing import Protocol
 
 from barnabas.testing import cluster
 from bench import tls
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests" / "support"))
-
-from apache_kafka import JVM, apache_kafka
+from tests.support.kafka.apache_kafka import JVM, apache_kafka
 
 TICKS = os.sysconf("SC_CLK_TCK")
 NOTHING: Mapping[str, str] = {}

@@ -10,10 +10,10 @@ import pytest
 import structlog
 from hypothesis import HealthCheck, settings
 
-import forked
 from barnabas.server.settings.provided_values import forget_provided
+from tests.support.clusters import forked
 
-pytest_plugins = ["side_by_side"]
+pytest_plugins = ["tests.support.side_by_side"]
 
 # Examples have no deadline, because machines differ in speed. Each run draws new ones.
 settings.register_profile(

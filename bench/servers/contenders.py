@@ -9,10 +9,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests" / "support"))
+from tests.support.kafka import apache_kafka
 
-import apache_kafka  # noqa: E402
+ROOT = Path(__file__).resolve().parents[2]
+
 
 BARNABAS, PURE, KAFKA, LIMIT = "Barnabas", "without C", "Kafka", "limit"
 JVM = (

@@ -10,7 +10,7 @@ from barnabas.cli.dev.layout import Layout
 from barnabas.cli.lean import dev_command
 from barnabas.testing import cluster, processes
 from barnabas.testing.processes import Cluster
-from forked import Process
+from tests.support.clusters.forked import Process
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     # Tests that run in the background of a shell ignore Ctrl-C, and so would the processes that they send it to.

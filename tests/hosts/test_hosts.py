@@ -17,11 +17,11 @@ from pathlib import Path
 
 import pytest
 
-import host_client
-import hosts
-from deploy_page import DeployedHost, Unit
-from dev_harness import COMMAND, SECONDS, Lines
-from hosts import Host, Network
+from tests.support.cli.dev_harness import COMMAND, SECONDS, Lines
+from tests.support.clusters import hosts
+from tests.support.clusters.hosts import Host, Network
+from tests.support.deploy.deploy_page import DeployedHost, Unit
+from tests.support.workloads import host_client
 
 SERVERS = ("node-1.example", "node-2.example", "node-3.example")
 BROKER = "node-4.example"
@@ -39,7 +39,8 @@ class Client:
     def __init__(self, host: Host, library: str, stack: ExitStack) -> None:
         self.library = library
         self._process = subprocess.Popen(
-            [*host.prefix, sys.executable, host_client.__file__, library, BOOTSTRAP, library],
+            [*host.prefix, sys.executable, "-m", host_client.__name__, library, BOOTSTRAP, library],
+            cwd=Path(__file__).parents[2],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,

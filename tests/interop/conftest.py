@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-import apache_kafka
-from apache_kafka import ApacheKafka
-from kafka_tools import Tools, kafka_tools, missing
-from one_broker import OneBroker, one_apache_kafka
-from one_broker import one_barnabas as one_barnabas_started
+from tests.support.kafka import apache_kafka
+from tests.support.kafka.apache_kafka import ApacheKafka
+from tests.support.kafka.one_broker import OneBroker, one_apache_kafka
+from tests.support.kafka.one_broker import one_barnabas as one_barnabas_started
+from tests.support.kafka.tools import Tools, kafka_tools, missing
 
 # Records of old times stay; the cleaner is soon at work.
 FILES_SETTINGS = {"log.retention.ms": "-1", "log.cleaner.backoff.ms": "200"}

@@ -9,8 +9,8 @@ import pytest
 from barnabas.server.authorization.setup import STANDARD
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
-from kafka_tools import Tools
-from waiting import eventually
+from tests.support.kafka.tools import Tools
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.cluster
 

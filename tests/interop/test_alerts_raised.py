@@ -18,20 +18,20 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-import faulty_node
 from barnabas.cli.dev.probe import probe_ready
 from barnabas.protocol.messages.join_group import JoinGroupResponse
 from barnabas.protocol.messages.list_groups import ListGroupsRequest
 from barnabas.testing import cluster
 from barnabas.testing.ports import claimed
 from barnabas.testing.processes import Cluster, ClusterNode
-from dev_harness import COMMAND
-from group_requests import join
-from load import SETTLE_SECONDS, Load, create_topic, wait_for_isr
-from prometheus import Prometheus, watching
-from tls import HOST, authority
-from waiting import eventually
-from wire import Wire
+from tests.support.cli.dev_harness import COMMAND
+from tests.support.clusters import faulty_node
+from tests.support.clusters.wire import Wire
+from tests.support.coordinators.group_requests import join
+from tests.support.deploy.prometheus import Prometheus, watching
+from tests.support.security.tls import HOST, authority
+from tests.support.waiting import eventually
+from tests.support.workloads.producer import SETTLE_SECONDS, Load, create_topic, wait_for_isr
 
 pytestmark = [
     pytest.mark.cluster,

@@ -7,9 +7,9 @@ from functools import partial
 
 import pytest
 
-import apache_kafka
-from apache_kafka import ApacheKafka
-from client_crash import check_brokers_are_killed
+from tests.support.client.crash_suite import check_brokers_are_killed
+from tests.support.kafka import apache_kafka
+from tests.support.kafka.apache_kafka import ApacheKafka
 
 
 @pytest.fixture(scope="module")

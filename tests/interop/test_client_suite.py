@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from apache_kafka import ApacheKafka
-from client_suite import checks
+from tests.support.client.suite import checks
+from tests.support.kafka.apache_kafka import ApacheKafka
 
 CHECKS = checks()
 

@@ -9,7 +9,7 @@ import pytest
 from barnabas.protocol.kafka_releases import RELEASES
 from barnabas.testing import kafka
 from barnabas.testing.running import Kafka
-from client_suite import checks
+from tests.support.client.suite import checks
 
 CHECKS = checks()
 NEEDS = {

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from apache_kafka import ApacheKafka
-from command_harness import run_command
-from command_suite import CommandLine, checks
+from tests.support.cli.command_harness import run_command
+from tests.support.cli.command_suite import CommandLine, checks
+from tests.support.kafka.apache_kafka import ApacheKafka
 
 CHECKS = checks()
 

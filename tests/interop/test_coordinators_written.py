@@ -11,8 +11,8 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from barnabas.testing import cluster
-from kafka_tools import Tools
-from load import SETTLE_SECONDS
+from tests.support.kafka.tools import Tools
+from tests.support.workloads.producer import SETTLE_SECONDS
 
 pytestmark = pytest.mark.cluster
 

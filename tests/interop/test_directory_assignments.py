@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-import apache_kafka
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from barnabas.protocol.messages.assign_replicas_to_dirs import (
@@ -18,8 +17,9 @@ from barnabas.protocol.messages.broker_registration import BrokerRegistrationReq
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
 from barnabas.testing import cluster
-from waiting import eventually
-from wire import Wire
+from tests.support.clusters.wire import Wire
+from tests.support.kafka import apache_kafka
+from tests.support.waiting import eventually
 
 BROKER = 9
 FIRST, SECOND, UNKNOWN = b"f" * 16, b"s" * 16, b"u" * 16

@@ -19,10 +19,10 @@ import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 from barnabas.storage.disk.checkpoint import CLEAN_SHUTDOWN, CLEANER_OFFSETS, PARTITION_METADATA, parse_offsets
-from kafka_tools import Tools
-from load import SETTLE_SECONDS, create_topic, leader_of, wait_until_led
-from one_broker import OneBroker
-from waiting import eventually
+from tests.support.kafka.one_broker import OneBroker
+from tests.support.kafka.tools import Tools
+from tests.support.waiting import eventually
+from tests.support.workloads.producer import SETTLE_SECONDS, create_topic, leader_of, wait_until_led
 
 pytestmark = pytest.mark.cluster
 

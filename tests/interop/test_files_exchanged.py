@@ -20,10 +20,10 @@ from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, I
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
 from barnabas.protocol.record_builder import BatchBuilder
 from barnabas.storage.disk.checkpoint import CLEAN_SHUTDOWN, PARTITION_METADATA, format_clean_shutdown
-from load import SETTLE_SECONDS, create_topic, leader_of, read_all
-from one_broker import OneBroker
-from waiting import eventually
-from wire import Wire, produce
+from tests.support.clusters.wire import Wire, produce
+from tests.support.kafka.one_broker import OneBroker
+from tests.support.waiting import eventually
+from tests.support.workloads.producer import SETTLE_SECONDS, create_topic, leader_of, read_all
 
 pytestmark = pytest.mark.cluster
 

@@ -26,8 +26,8 @@ from barnabas.storage.disk.checkpoint import (
 from barnabas.storage.log.leader_epochs import FILE_NAME as LEADER_EPOCHS
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
-from kafka_tools import Tools
-from load import SETTLE_SECONDS, Load, check, create_topic, wait_for_isr
+from tests.support.kafka.tools import Tools
+from tests.support.workloads.producer import SETTLE_SECONDS, Load, check, create_topic, wait_for_isr
 
 pytestmark = pytest.mark.cluster
 

@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
-import apache_kafka
 from barnabas.client.authentication.jaas import parse_jaas
 from barnabas.client.authentication.jaas_file import JAAS_FILE, jaas_section
+from tests.support.kafka import apache_kafka
 
 JUDGE = """
 import java.nio.file.*;

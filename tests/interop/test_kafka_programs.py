@@ -14,9 +14,9 @@ from barnabas.client.blocking import Consumer
 from barnabas.server.authorization.setup import STANDARD
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
-from kafka_options import OPTIONS
-from kafka_tools import Tools
-from load import wait_for_isr
+from tests.support.kafka.tool_options import OPTIONS
+from tests.support.kafka.tools import Tools
+from tests.support.workloads.producer import wait_for_isr
 
 pytestmark = pytest.mark.cluster
 

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-import apache_kafka
 from barnabas.cli.dev.layout import Layout
 from barnabas.metadata.records import TopicRecord, encode_record
 from barnabas.raft.checkpoint import checkpoint_name, decode_checkpoint, encode_checkpoint
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
-from kafka_tools import Tools
+from tests.support.kafka import apache_kafka
+from tests.support.kafka.tools import Tools
 
 pytestmark = pytest.mark.cluster
 

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
-import apache_kafka
-from guide import EXAMPLES, GIVEN, run_example
-from kafka_of_release import kafka_of_release
+from tests.support.client.guide import EXAMPLES, GIVEN, run_example
+from tests.support.kafka import apache_kafka
+from tests.support.kafka.older_broker import kafka_of_release
 
 RELEASES = ("2.8.2", "3.9.1", "4.4.0")
 

@@ -13,9 +13,9 @@ import pytest
 
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
-from kafka_tools import Tools
-from load import Load, leader_of, wait_for_isr
-from waiting import eventually
+from tests.support.kafka.tools import Tools
+from tests.support.waiting import eventually
+from tests.support.workloads.producer import Load, leader_of, wait_for_isr
 
 pytestmark = pytest.mark.cluster
 

@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-import apache_kafka
-import kerberos
 from barnabas.cli.secure.access import ClientAccess
 from barnabas.client.authentication.token_endpoint import ALLOWED
 from barnabas.client.blocking import clients
 from barnabas.server.authentication.login import Login
 from barnabas.testing import embedded
-from token_issuer import AUDIENCE, ISSUER, Issuer, running_issuer
+from tests.support.kafka import apache_kafka
+from tests.support.security import kerberos
+from tests.support.security.token_issuer import AUDIENCE, ISSUER, Issuer, running_issuer
 
 pytestmark = pytest.mark.cluster
 

@@ -16,10 +16,10 @@ from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.record_builder import build_batch
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
-from kafka_tools import Tools
-from load import SETTLE_SECONDS, create_topic, wait_for_isr
-from waiting import eventually
-from wire import Wire
+from tests.support.clusters.wire import Wire
+from tests.support.kafka.tools import Tools
+from tests.support.waiting import eventually
+from tests.support.workloads.producer import SETTLE_SECONDS, create_topic, wait_for_isr
 
 pytestmark = pytest.mark.cluster
 

@@ -7,14 +7,14 @@ import os
 import sys
 from dataclasses import replace
 
-from tests.simulation.faults import kinds
+from tests.simulation.faults.schedule import kinds
 from tests.simulation.many import Wish, run_many
 from tests.simulation.minimise import minimise
-from tests.simulation.restored import has_snapshots, run_many_restored, run_restored
 from tests.simulation.run import run_seed
 from tests.simulation.scenario import Scenario
+from tests.simulation.scripted.controllers.restored import has_snapshots, run_many_restored, run_restored
 from tests.simulation.trace import to_standard_output
-from tests.support.previous_release import NoHistory, before
+from tests.support.releases.previous_release import NoHistory, before
 
 
 def main() -> int:

@@ -12,8 +12,8 @@ from statistics import median
 
 from tests.simulation.run import Outcome, run_seed
 from tests.simulation.scenario import Scenario
+from tests.simulation.scripted.upgrading import drawn_upgrade
 from tests.simulation.sometimes import PATHS
-from tests.simulation.upgrading import drawn_upgrade
 
 
 @dataclass(frozen=True, slots=True)

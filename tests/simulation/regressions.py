@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Final
 
-from tests.simulation.faults import Plan
+from tests.simulation.faults.schedule import Plan
 from tests.simulation.run import Outcome, run_seed
 from tests.simulation.scenario import Scenario
 

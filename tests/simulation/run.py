@@ -9,20 +9,22 @@ from dataclasses import dataclass, field
 from functools import partial
 
 import trio
-from tests.simulation import scheduler, sometimes
-from tests.simulation.balancing import check_balancer
-from tests.simulation.cluster import Cluster, Violation
-from tests.simulation.faults import Nemesis
-from tests.simulation.invariants import Invariants
-from tests.simulation.invariants_balancer import BalancerInvariants
-from tests.simulation.invariants_resources import check_quiet, files_closed
-from tests.simulation.liveness import READY_SECONDS, Liveness
-from tests.simulation.releases import PreviousRelease, Release
+
+from tests.simulation import sometimes
+from tests.simulation.faults.schedule import Nemesis
+from tests.simulation.invariants.balancer import BalancerInvariants
+from tests.simulation.invariants.checker import Invariants
+from tests.simulation.invariants.final_balance import check_balancer
+from tests.simulation.invariants.liveness import READY_SECONDS, Liveness
+from tests.simulation.invariants.resources import check_quiet, files_closed
 from tests.simulation.scenario import Scenario
+from tests.simulation.scripted.upgrading import Upgrade
 from tests.simulation.trace import Trace
-from tests.simulation.upgrading import Upgrade
-from tests.simulation.workload import Workload
-from tests.simulation.workload_topics import elect_where_all_is_lost
+from tests.simulation.workloads.clients import Workload
+from tests.simulation.workloads.topics import elect_where_all_is_lost
+from tests.simulation.world import scheduler
+from tests.simulation.world.cluster import Cluster, Violation
+from tests.simulation.world.releases import PreviousRelease, Release
 
 _QUIET_SECONDS = 2.0
 """After which nothing is under way any more, but for fetches that wait longer in long runs."""

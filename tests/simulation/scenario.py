@@ -12,14 +12,14 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
-from tests.simulation.faults import Plan
+from tests.simulation.faults.schedule import Plan
 from tests.simulation.long_runs import pace_of, patient
-from tests.simulation.workload import FEATURES, Load
-from tests.simulation.workload_balancer import BalancerLoad
-from tests.simulation.workload_cleaning import CleaningLoad
-from tests.simulation.workload_groups import GroupLoad
-from tests.simulation.workload_transactions import TransactionLoad
-from tests.simulation.workload_unclean import UncleanLoad
+from tests.simulation.workloads.balancer import BalancerLoad
+from tests.simulation.workloads.cleaning import CleaningLoad
+from tests.simulation.workloads.clients import FEATURES, Load
+from tests.simulation.workloads.groups import GroupLoad
+from tests.simulation.workloads.transactions import TransactionLoad
+from tests.simulation.workloads.unclean_elections import UncleanLoad
 
 NODE_SETTINGS: Final[Mapping[str, tuple[object, ...]]] = {
     "replica.lag.time.max.ms": (1000, 5000, 30000),

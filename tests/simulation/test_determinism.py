@@ -15,9 +15,10 @@ from functools import cache
 from pathlib import Path
 
 import pytest
+
 from tests.simulation.run import Outcome, run_seed
 from tests.simulation.scenario import Scenario
-from tests.simulation.workload import FEATURES
+from tests.simulation.workloads.clients import FEATURES
 
 pytestmark = pytest.mark.together("busy runs")  # one process, so that each run is made once there
 

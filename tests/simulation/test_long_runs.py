@@ -5,10 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+
 from tests.simulation.long_runs import SHORT_SECONDS, SLOWEST, pace_of, patient
 from tests.simulation.run import run_seed
 from tests.simulation.scenario import Scenario
-from tests.simulation.workload_groups import GroupLoad
+from tests.simulation.workloads.groups import GroupLoad
 
 BOTH = ("groups", "transactions")
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from tests.simulation.faults import Plan
+
+from tests.simulation.faults.schedule import Plan
 from tests.simulation.minimise import Smallest, kind_of, minimise
 from tests.simulation.run import Outcome
 from tests.simulation.scenario import Scenario

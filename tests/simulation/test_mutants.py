@@ -13,6 +13,7 @@ import os
 from collections.abc import Iterator
 
 import pytest
+
 from tests.simulation.mutants.mutant import Mutant
 from tests.simulation.mutants.search import Search
 from tests.simulation.mutants.table import EVERY, MUTANTS

@@ -65,7 +65,7 @@ def _group(item: pytest.Item) -> str:
 
 
 def _is_simulation(group: Sequence[pytest.Item]) -> bool:
-    return group[0].path.parent.name == "simulation"
+    return "simulation" in group[0].path.relative_to(group[0].config.rootpath).parts
 
 
 def _computes(item: pytest.Item) -> bool:

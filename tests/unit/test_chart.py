@@ -12,7 +12,7 @@ import yaml
 
 from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.node_checks import check_node
-from chart import CHART, CLUSTER_ID, ZONE, helm, of_kind, pods, render
+from tests.support.deploy.chart import CHART, CLUSTER_ID, ZONE, helm, of_kind, pods, render
 
 OUTSIDE = ["outside.enabled=true", "outside.type=NodePort", "outside.host=example.com", "outside.port=3109$(INDEX)"]
 VARIANTS = {

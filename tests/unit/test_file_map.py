@@ -1,6 +1,6 @@
 from __future__ import annotations
 
-from file_map import FOLDERS, PAGE, ROOT, first_line, render
+from tests.support.file_map import FOLDERS, PAGE, ROOT, first_line, render
 
 
 def test_every_module_says_what_it_is() -> None:

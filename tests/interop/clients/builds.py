@@ -9,7 +9,7 @@ import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
-from downloads import alone, fetch
+from tests.support.kafka.downloads import alone, fetch
 
 SOURCES = Path(__file__).resolve().parent
 BUILDS = Path(__file__).resolve().parents[3] / ".barnabas" / "interop"

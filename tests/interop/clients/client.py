@@ -17,7 +17,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from clients import builds
+from tests.interop.clients import builds
 
 ALL_CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 PATIENCE_SECONDS = 180.0

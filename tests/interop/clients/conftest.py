@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from clients import builds
-from clients.client import Client, Kind, running
-from clients.kinds import KINDS
 
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
+from tests.interop.clients import builds
+from tests.interop.clients.client import Client, Kind, running
+from tests.interop.clients.kinds import KINDS
 
 # Few partitions of the coordinators' topics, so that a killed broker is soon back, and groups that settle soon.
 OVERRIDES = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from clients.client import Kind
+from tests.interop.clients.client import Kind
 
 JAVA = ("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", "{}/classes:{}/libs/*", "Driver")
 KINDS = [

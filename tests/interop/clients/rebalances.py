@@ -7,9 +7,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from clients.client import Client
-
-from waiting import eventually
+from tests.interop.clients.client import Client
+from tests.support.waiting import eventually
 
 
 class Event(NamedTuple):

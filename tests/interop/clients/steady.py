@@ -8,12 +8,12 @@ from typing import Any, Protocol, TypeVar
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.errors import KafkaError as AiokafkaError
-from clients.client import Client, Refused
 from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka import TopicPartition as RdkafkaPartition
 
 from barnabas.cli.secure.access import ClientAccess
-from waiting import SECONDS
+from tests.interop.clients.client import Client, Refused
+from tests.support.waiting import SECONDS
 
 T = TypeVar("T")
 

@@ -11,12 +11,12 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
-from clients import builds
-from clients.client import Refused, running
-from clients.kinds import KINDS
 
 from barnabas.testing import embedded
-from tls_cluster import certificate, encrypted
+from tests.interop.clients import builds
+from tests.interop.clients.client import Refused, running
+from tests.interop.clients.kinds import KINDS
+from tests.support.security.tls_cluster import certificate, encrypted
 
 pytestmark = pytest.mark.cluster
 

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import pytest
-from clients.client import Client
-from clients.kinds import KINDS, PYTHON_KINDS
-from clients.rebalances import Group, skips
 
 from barnabas.testing.processes import Cluster
-from load import Load, create_topic, wait_for_isr
-from members import committed_offsets
-from waiting import eventually
+from tests.interop.clients.client import Client
+from tests.interop.clients.kinds import KINDS, PYTHON_KINDS
+from tests.interop.clients.rebalances import Group, skips
+from tests.support.waiting import eventually
+from tests.support.workloads.members import committed_offsets
+from tests.support.workloads.producer import Load, create_topic, wait_for_isr
 
 pytestmark = pytest.mark.cluster
 

@@ -7,14 +7,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from clients import builds
-from clients.client import Record, Refused, running
-from clients.kinds import KINDS
 
 from barnabas.cli.secure.access import ClientAccess
 from barnabas.client.authentication.token_endpoint import ALLOWED
 from barnabas.testing import embedded
-from token_issuer import AUDIENCE, ISSUER, Issuer, running_issuer
+from tests.interop.clients import builds
+from tests.interop.clients.client import Record, Refused, running
+from tests.interop.clients.kinds import KINDS
+from tests.support.security.token_issuer import AUDIENCE, ISSUER, Issuer, running_issuer
 
 pytestmark = pytest.mark.cluster
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import pytest
-from clients import builds
-from clients.client import Kind, running
-from clients.kinds import KINDS
 
 from barnabas.testing import cluster
-from client_metrics import pushed, subscribe
-from load import eventually
+from tests.interop.clients import builds
+from tests.interop.clients.client import Kind, running
+from tests.interop.clients.kinds import KINDS
+from tests.support.client.metrics_suite import pushed, subscribe
+from tests.support.workloads.producer import eventually
 
 pytestmark = pytest.mark.cluster
 

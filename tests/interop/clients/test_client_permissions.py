@@ -8,10 +8,6 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from clients import builds
-from clients.client import Refused, running
-from clients.kinds import KINDS
-from clients.steady import Aiokafka, InProgram, Librdkafka, Steady
 
 from barnabas.cli.secure.access import MECHANISM, ClientAccess
 from barnabas.client import Acl, AclFilter, AclOperation, AclResource, NewTopic
@@ -19,7 +15,11 @@ from barnabas.client.blocking import Admin
 from barnabas.client.offsets import ListedOffset
 from barnabas.protocol.errors import ErrorCode
 from barnabas.testing import embedded
-from waiting import eventually
+from tests.interop.clients import builds
+from tests.interop.clients.client import Refused, running
+from tests.interop.clients.kinds import KINDS
+from tests.interop.clients.steady import Aiokafka, InProgram, Librdkafka, Steady
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.cluster
 

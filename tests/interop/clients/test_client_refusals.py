@@ -11,16 +11,16 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
-from clients import builds
-from clients.client import Refused, running
-from clients.kinds import KINDS
 from confluent_kafka import KafkaError, Producer
 
 from barnabas.cli.secure.access import ClientAccess
 from barnabas.client.authentication.token_endpoint import ALLOWED
 from barnabas.testing import embedded
-from token_issuer import AUDIENCE, ISSUER, Issuer, running_issuer
-from waiting import eventually
+from tests.interop.clients import builds
+from tests.interop.clients.client import Refused, running
+from tests.interop.clients.kinds import KINDS
+from tests.support.security.token_issuer import AUDIENCE, ISSUER, Issuer, running_issuer
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.cluster
 

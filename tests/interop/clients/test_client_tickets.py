@@ -1,5 +1,5 @@
 """franz-go and librdkafka, in kcat, log in with Kerberos. Java's client does so in test_secure_clients.py, Python's in
-tests/cluster/test_kerberos.py.
+tests/cluster/security/test_kerberos.py.
 """
 
 from __future__ import annotations
@@ -9,12 +9,12 @@ import subprocess
 from collections.abc import Iterator
 
 import pytest
-from clients import builds
-from clients.client import PATIENCE_SECONDS, Record, Refused, running
-from clients.kinds import KINDS
 
-import kerberos
 from barnabas.testing import embedded
+from tests.interop.clients import builds
+from tests.interop.clients.client import PATIENCE_SECONDS, Record, Refused, running
+from tests.interop.clients.kinds import KINDS
+from tests.support.security import kerberos
 
 pytestmark = pytest.mark.cluster
 

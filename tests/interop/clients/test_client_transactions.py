@@ -8,15 +8,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 import pytest
-from clients.client import Client, Kind, running
-from clients.kinds import KINDS
 from confluent_kafka.admin import AdminClient
 
 from barnabas.broker.coordinators.coordinators import partition_of
 from barnabas.testing.processes import Cluster
-from load import SETTLE_SECONDS, Load, create_topic, leader_of, wait_for_isr
-from processing import check_exactly_once, read_uncommitted, rounds
-from waiting import eventually
+from tests.interop.clients.client import Client, Kind, running
+from tests.interop.clients.kinds import KINDS
+from tests.support.waiting import eventually
+from tests.support.workloads.processing import check_exactly_once, read_uncommitted, rounds
+from tests.support.workloads.producer import SETTLE_SECONDS, Load, create_topic, leader_of, wait_for_isr
 
 PARTITIONS = 4
 SOME = 15

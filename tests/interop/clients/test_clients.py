@@ -9,14 +9,14 @@ from __future__ import annotations
 import itertools
 
 import pytest
-from clients.client import ALL_CODECS, Client, Record, Refused
 
 from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.record_batch import iter_batches
 from barnabas.testing.processes import Cluster
-from load import History, check, leader_of, read_all, wait_for_isr
-from waiting import eventually
+from tests.interop.clients.client import ALL_CODECS, Client, Record, Refused
+from tests.support.waiting import eventually
+from tests.support.workloads.producer import History, check, leader_of, read_all, wait_for_isr
 
 pytestmark = pytest.mark.cluster
 # Acks, and whether the producer is idempotent. What is sent without acks is lost where the leader does not know yet

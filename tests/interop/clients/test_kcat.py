@@ -13,10 +13,10 @@ import threading
 from typing import Any
 
 import pytest
-from clients.client import ALL_CODECS, PATIENCE_SECONDS
 
 from barnabas.testing.processes import Cluster
-from load import create_topic, leader_of, wait_for_isr
+from tests.interop.clients.client import ALL_CODECS, PATIENCE_SECONDS
+from tests.support.workloads.producer import create_topic, leader_of, wait_for_isr
 
 pytestmark = pytest.mark.cluster
 PROMISES = ["enable.idempotence=true", "acks=all", "acks=1", "acks=0"]

@@ -11,8 +11,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from clients import builds
-from clients.kinds import JAVA
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer
@@ -20,10 +18,12 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.api.quota_pb2 import MetricRule
 
-import avro_schemas
 from barnabas.registry import records
 from barnabas.registry.formats import avro
 from barnabas.testing import embedded, schema_registry
+from tests.interop.clients import builds
+from tests.interop.clients.kinds import JAVA
+from tests.support.registry import avro_schemas
 
 
 @pytest.fixture(scope="module")

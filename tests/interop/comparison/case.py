@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import importlib
+import pkgutil
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from pathlib import Path
 from typing import TYPE_CHECKING
 
+from tests.interop.comparison import cases
+
 if TYPE_CHECKING:
-    from comparison.talk import Talk
+    from tests.interop.comparison.talk import Talk
 
 Say = Callable[["Talk", int], None]
 SAID_AT_THE_END = "said at the end"
@@ -40,7 +42,7 @@ def case(*versions: int, difference: str | None = None) -> Callable[[Say], Say]:
     """Register a function `(talk, version)` as a case at each of these versions."""
 
     def register(say: Say) -> Say:
-        group = say.__module__.rpartition(".cases_")[2]
+        group = say.__module__.removeprefix(f"{cases.__name__}.")
         _cases.extend(Case(f"{group}:{say.__name__}", version, say, difference) for version in versions)
         return say
 
@@ -48,7 +50,7 @@ def case(*versions: int, difference: str | None = None) -> Callable[[Say], Say]:
 
 
 def all_cases() -> Iterable[Case]:
-    """The cases of all files cases_*.py in this directory."""
-    for path in sorted(Path(__file__).parent.glob("cases_*.py")):
-        importlib.import_module(f"comparison.{path.stem}")
+    """The cases of all modules below cases/."""
+    for module in pkgutil.walk_packages(cases.__path__, f"{cases.__name__}."):
+        importlib.import_module(module.name)
     return _cases

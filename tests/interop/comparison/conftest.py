@@ -7,13 +7,13 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 
 import pytest
-from comparison.case import SAID_AT_THE_END
-from comparison.talk import PATIENCE_SECONDS, Side
 
-import apache_kafka
 from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.testing import cluster
+from tests.interop.comparison.case import SAID_AT_THE_END
+from tests.interop.comparison.talk import PATIENCE_SECONDS, Side
+from tests.support.kafka import apache_kafka
 
 COORDINATOR_SECONDS = 120.0
 SETTINGS = {

@@ -11,15 +11,14 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, NamedTuple
 
-from comparison.answers import Names, plain
-
 from barnabas.protocol import codec, framing
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
-from wire import Wire
+from tests.interop.comparison.answers import Names, plain
+from tests.support.clusters.wire import Wire
 
 PATIENCE_SECONDS = 180.0
 """Only what hangs takes so long: on a busy machine Apache Kafka starts a broker slowly."""

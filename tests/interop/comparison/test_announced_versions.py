@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import pytest
-from comparison.case import SAID_AT_THE_END
-from comparison.talk import Side
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
+from tests.interop.comparison.case import SAID_AT_THE_END
+from tests.interop.comparison.talk import Side
 
 Ranges = dict[ApiKey, tuple[int, int]]
 

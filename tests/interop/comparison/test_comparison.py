@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import pytest
-from comparison.case import Case, all_cases
-from comparison.talk import Side
-from comparison.verdict import compare
+
+from tests.interop.comparison.case import Case, all_cases
+from tests.interop.comparison.talk import Side
+from tests.interop.comparison.verdict import compare
 
 
 @pytest.mark.parametrize("case", all_cases(), ids=str)

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from comparison.case import Case, all_cases
-from comparison.conftest import GUARDED, both_sides
-from comparison.talk import Side
-from comparison.verdict import compare
+
+from tests.interop.comparison.case import Case, all_cases
+from tests.interop.comparison.conftest import GUARDED, both_sides
+from tests.interop.comparison.talk import Side
+from tests.interop.comparison.verdict import compare
 
 NEWEST = {case.name: case for case in all_cases()}
 

@@ -14,13 +14,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from comparison.answers import Names, plain, without_additions
-from comparison.conftest import SETTINGS, wait_for_coordinators
-from comparison.talk import CLOSED, PATIENCE_SECONDS, Side, Talk, response_class
-from comparison.verdict import differences
 
-import apache_kafka
-import permissions
 from barnabas.protocol import codec, framing
 from barnabas.protocol.acls import CLUSTER_NAME, AclOperation, AclResource
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
@@ -31,7 +25,13 @@ from barnabas.protocol.messages.describe_acls import DescribeAclsRequest, Descri
 from barnabas.server.authorization.setup import STANDARD
 from barnabas.server.requests.apis import APIS
 from barnabas.testing import cluster
-from wire import Wire
+from tests.interop.comparison.answers import Names, plain, without_additions
+from tests.interop.comparison.conftest import SETTINGS, wait_for_coordinators
+from tests.interop.comparison.talk import CLOSED, PATIENCE_SECONDS, Side, Talk, response_class
+from tests.interop.comparison.verdict import differences
+from tests.support.clusters.wire import Wire
+from tests.support.kafka import apache_kafka
+from tests.support.security import permissions
 
 ADMINISTRATOR, CLIENT = "127.0.0.1", "127.0.0.2"
 GUARDED = {

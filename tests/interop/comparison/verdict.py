@@ -11,9 +11,10 @@ from pathlib import Path
 from typing import Any, Final
 
 import pytest
-from comparison.answers import without_additions
-from comparison.case import SAID_AT_THE_END, Case
-from comparison.talk import Side, Talk
+
+from tests.interop.comparison.answers import without_additions
+from tests.interop.comparison.case import SAID_AT_THE_END, Case
+from tests.interop.comparison.talk import Side, Talk
 
 DIFFERENCES: Final = Path(__file__).resolve().parents[3] / "docs" / "reference" / "differences.md"
 TRIES: Final = 3

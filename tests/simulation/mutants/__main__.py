@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import sys
-from pathlib import Path
-
-sys.path.append(str(Path(__file__).parents[2] / "support"))
 
 from tests.simulation.mutants.mutant import SEEDS, Mutant
 from tests.simulation.mutants.search import Search

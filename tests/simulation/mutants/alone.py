@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from tests.simulation import changing_controllers, replaced_disks
-
-import raft_simulation
-import replication_simulation
+from tests.simulation.scripted.controllers import changing_controllers
+from tests.simulation.scripted.disks import replaced_disks
+from tests.support.raft import simulation as raft_simulation
+from tests.support.replication import simulation as replication_simulation
 
 _STORM: Final = raft_simulation.Faults(
     crash_every=0.1, longest_delay=0.05, longest_sync=0.02, leader_crashes=0.8, batches_a_fetch=1, power_loss=False

@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
-
 from barnabas.controller.brokers import registration
 from barnabas.storage.producers.open_transactions import UnstableOffsets
 from barnabas.storage.segments.index import OffsetIndex
 from barnabas.storage.segments.segment import Segment
+from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 
 
 def _point_behind(original: Callable[..., None], index: OffsetIndex, last_offset: int, position: int) -> None:

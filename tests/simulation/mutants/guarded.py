@@ -15,10 +15,9 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from barnabas.broker.partitions.partition import Partition
 from tests.simulation.mutants import alone
 from tests.simulation.mutants.mutant import Mutant, Patch
-
-from barnabas.broker.partitions.partition import Partition
 
 
 def _follow_old_metadata(self: Partition, state: Any, now: float) -> bool:

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 from unittest import mock
 
-from tests.simulation.disk import Loss
-from tests.simulation.faults import Plan
+from tests.simulation.faults.schedule import Plan
 from tests.simulation.run import run_seed
 from tests.simulation.scenario import Scenario
+from tests.simulation.world.disk import Loss
 
 SEEDS: Final = 200
 """In so many seeds each has to be found."""

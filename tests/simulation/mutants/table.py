@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from tests.simulation.mutants import (
+from tests.simulation.mutants import beside
+from tests.simulation.mutants.bugs import (
     balancer,
-    beside,
     both_roles,
     cleaning,
     client_library,

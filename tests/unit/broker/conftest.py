@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from broker_harness import BrokerHarness
-from quick_syncs import quick_syncs as quick_syncs
+from tests.support.nodes.broker_harness import BrokerHarness
+from tests.support.quick_syncs import quick_syncs as quick_syncs
 
 
 @pytest.fixture

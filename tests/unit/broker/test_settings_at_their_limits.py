@@ -32,9 +32,9 @@ from barnabas.server.settings.settings import Given, Settings, SettingsError
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.real_disk import RealDisk
 from barnabas.storage.log.recovery import open_log
-from boundaries import boundary_values
-from broker_harness import BrokerHarness, produced
-from compaction import clean, keyed_batch, records_of
+from tests.support.nodes.broker_harness import BrokerHarness, produced
+from tests.support.nodes.compaction import clean, keyed_batch, records_of
+from tests.support.nodes.setting_limits import boundary_values
 
 DAY = 86_400
 SMALLEST_BATCH = 80

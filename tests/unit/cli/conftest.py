@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from command_harness import FakeAdmin, FakeConsumer, FakeProducer, Run, run_command
+from tests.support.cli.command_harness import FakeAdmin, FakeConsumer, FakeProducer, Run, run_command
 
 
 @pytest.fixture

@@ -10,8 +10,8 @@ from typer.main import get_command
 from barnabas.cli.main import app
 from barnabas.client.errors import BrokerError, ClientError, NoBrokersAvailable, TimedOut
 from barnabas.protocol.errors import ErrorCode
-from command_harness import FakeClient, Run, options_of
-from memory_registry import MemoryConnections
+from tests.support.cli.command_harness import FakeClient, Run, options_of
+from tests.support.registry.memory_registry import MemoryConnections
 
 LINES = [
     "topic create t",

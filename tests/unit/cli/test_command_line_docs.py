@@ -12,7 +12,7 @@ import pytest
 from typer.main import get_command
 
 from barnabas.cli.main import app
-from command_harness import Run
+from tests.support.cli.command_harness import Run
 
 DOCS = Path(__file__).parents[3] / "docs"
 ON_COMMANDS = ["start/command-line", "start/local-cluster", "applications/commands", "operate/nodes", "operate/health"]

@@ -16,7 +16,7 @@ from barnabas.client.network.connection import CannotConnect
 from barnabas.protocol.errors import ErrorCode
 from barnabas.server.failure import NodeFailure
 from barnabas.server.settings.settings import SettingsError
-from command_harness import FakeAdmin, Run
+from tests.support.cli.command_harness import FakeAdmin, Run
 
 
 def test_help_names_every_command(run: Run) -> None:

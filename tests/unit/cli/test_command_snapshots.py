@@ -8,9 +8,9 @@ import pytest
 from typer.main import get_command
 
 from barnabas.cli.main import app
-from command_cluster import CommandScenario
-from command_harness import Run, options_of
-from scenarios import check_scenario
+from tests.support.cli.command_cluster import CommandScenario
+from tests.support.cli.command_harness import Run, options_of
+from tests.support.scenarios import check_scenario
 
 FILES = sorted((Path(__file__).parents[2] / "scenarios" / "commands").glob("*.txt"))
 

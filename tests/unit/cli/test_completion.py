@@ -15,7 +15,7 @@ from barnabas.cli.completion.words import Candidates, Kind, complete
 from barnabas.cli.main import NOUNS, app
 from barnabas.client.admin import GroupListing, TransactionListing
 from barnabas.client.errors import NoBrokersAvailable
-from command_harness import FakeAdmin, Run, partition
+from tests.support.cli.command_harness import FakeAdmin, Run, partition
 
 
 def fitting(line: str) -> Candidates:

@@ -12,7 +12,7 @@ from typer.main import get_command
 from barnabas.cli.arguments.aliases import SPELLINGS, Verb, in_our_words, kind_of
 from barnabas.cli.main import app
 from barnabas.client.errors import ClientError
-from command_harness import FakeAdmin, Run
+from tests.support.cli.command_harness import FakeAdmin, Run
 
 
 def walk(command: Any, *names: str) -> Iterator[tuple[str, Any]]:

@@ -17,7 +17,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import TimedOut
 from barnabas.net.memory import MemoryNetwork, MemoryTransport
 from barnabas.net.transport import Transport
-from fake_brokers import FakeCluster
+from tests.support.client.fake_brokers import FakeCluster
 
 HERE = "127.0.0.1:9092"
 

@@ -22,8 +22,8 @@ from barnabas.net.transport import Transport
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.record_builder import build_batch
-from fake_brokers import FakeCluster
-from fake_group import FakeGroup
+from tests.support.client.fake_brokers import FakeCluster
+from tests.support.client.fake_group import FakeGroup
 
 REQUEST_TIMEOUT = 5.0
 CLOSING = 10.0

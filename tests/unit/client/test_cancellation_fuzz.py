@@ -23,8 +23,8 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.add_partitions_to_txn import AddPartitionsToTxnRequest, AddPartitionsToTxnResponse
 from barnabas.protocol.messages.end_txn import EndTxnRequest, EndTxnResponse
 from barnabas.protocol.record_builder import build_batch
-from fake_brokers import FakeCluster
-from fake_group import FakeGroup
+from tests.support.client.fake_brokers import FakeCluster
+from tests.support.client.fake_group import FakeGroup
 
 SEEDS = range(12)
 LATENCY = 0.01

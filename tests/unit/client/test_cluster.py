@@ -18,7 +18,7 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
-from fake_brokers import FakeCluster
+from tests.support.client.fake_brokers import FakeCluster
 
 
 @pytest.fixture

@@ -8,7 +8,6 @@ import pytest
 import trio
 
 import barnabas.client
-import fake_brokers
 from barnabas.client import (
     BrokerError,
     ClientError,
@@ -21,8 +20,9 @@ from barnabas.client import (
 from barnabas.client.cluster import Cluster
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.record_builder import build_batch
-from fake_brokers import FakeCluster
-from fake_group import FakeGroup
+from tests.support.client import fake_brokers
+from tests.support.client.fake_brokers import FakeCluster
+from tests.support.client.fake_group import FakeGroup
 
 PLACE = ("t", 0)
 

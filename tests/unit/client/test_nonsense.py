@@ -22,9 +22,9 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages import response_class
 from barnabas.protocol.record_builder import build_batch
 from barnabas.protocol.types import uuid_text
-from fake_brokers import FakeCluster
-from fake_group import FakeGroup
-from twisted import Twister, filled
+from tests.support.client.fake_brokers import FakeCluster
+from tests.support.client.fake_group import FakeGroup
+from tests.support.client.nonsense_answers import Twister, filled
 
 SEEDS = range(10)
 PATIENCE = 600.0

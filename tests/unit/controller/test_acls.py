@@ -11,7 +11,7 @@ from barnabas.metadata.records import FeatureLevelRecord
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.create_acls import CreateAclsRequest
 from barnabas.protocol.messages.delete_acls import DeleteAclsRequest
-from controller_harness import ControllerHarness
+from tests.support.nodes.controller_harness import ControllerHarness
 
 READ_ORDERS = {
     "resource_type": 2,

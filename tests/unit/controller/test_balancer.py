@@ -12,7 +12,7 @@ from barnabas.controller.partitions.balancer import BALANCED, BalancerDecision
 from barnabas.metadata.records import ResourceType
 from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
 from barnabas.protocol.errors import ErrorCode
-from controller_harness import ControllerHarness, directory
+from tests.support.nodes.controller_harness import ControllerHarness, directory
 
 INTERVAL = 10.0
 ABSENT = 600.0

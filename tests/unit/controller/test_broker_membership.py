@@ -10,7 +10,7 @@ from barnabas.protocol.messages.broker_registration import BrokerRegistrationReq
 from barnabas.protocol.messages.controller_registration import ControllerRegistrationRequest
 from barnabas.protocol.messages.unregister_broker import UnregisterBrokerRequest
 from barnabas.protocol.messages.unregister_controller import UnregisterControllerRequest
-from controller_harness import CLUSTER_ID, ControllerHarness, directory
+from tests.support.nodes.controller_harness import CLUSTER_ID, ControllerHarness, directory
 
 
 @pytest.fixture

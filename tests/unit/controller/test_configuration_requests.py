@@ -29,7 +29,7 @@ from barnabas.protocol.messages.alter_configs import AlterConfigsRequest
 from barnabas.protocol.messages.controller_registration import ControllerRegistrationRequest
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from barnabas.protocol.messages.update_features import UpdateFeaturesRequest
-from controller_harness import ControllerHarness
+from tests.support.nodes.controller_harness import ControllerHarness
 
 TOPIC, BROKER = int(ResourceType.TOPIC), int(ResourceType.BROKER)
 SET, DELETE, APPEND, SUBTRACT = range(4)

@@ -38,9 +38,9 @@ from barnabas.server.quorum.image_snapshots import ImageSnapshots, read_image
 from barnabas.server.quorum.metadata_log import MAX_BATCH_BYTES, PREFERRED_BATCH_BYTES, split_records
 from barnabas.server.requests.dispatch import Request, register_handlers
 from barnabas.server.timers import Timers
-from controller_harness import CLUSTER_ID, directory
-from logs import capture_logs
-from server_harness import RawClient, ServerHarness
+from tests.support.logs import capture_logs
+from tests.support.nodes.controller_harness import CLUSTER_ID, directory
+from tests.support.nodes.server_harness import RawClient, ServerHarness
 
 
 class MemoryQuorum:

@@ -26,8 +26,8 @@ from barnabas.server.failure import NodeFailure
 from barnabas.server.process import StopRequest
 from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.format import format_directory
-from controller_harness import directory
-from dev_harness import SECONDS
+from tests.support.cli.dev_harness import SECONDS
+from tests.support.nodes.controller_harness import directory
 
 CLUSTER_ID = "Y2FzdGxlIGNhc3RsZSBjYQ"
 FIRST_PORT = 9101

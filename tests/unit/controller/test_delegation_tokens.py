@@ -33,7 +33,7 @@ from barnabas.server.authentication.principal import ANONYMOUS, Principal
 from barnabas.server.authentication.sasl import LoginRefused
 from barnabas.server.requests.dispatch import API_NAMES
 from barnabas.server.settings.settings import Settings
-from controller_harness import ControllerHarness
+from tests.support.nodes.controller_harness import ControllerHarness
 
 ALICE, BOB, CAROL = map(Principal, ("alice", "bob", "carol"))
 CONFIG = TokenConfig(secret="s", max_lifetime_ms=1_000_000, expiry_time_ms=300_000, check_interval=60.0)

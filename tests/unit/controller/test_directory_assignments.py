@@ -16,7 +16,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.assign_replicas_to_dirs import AssignReplicasToDirsRequest
 from barnabas.protocol.messages.elect_leaders import ElectLeadersRequest
 from barnabas.protocol.messages.unregister_broker import UnregisterBrokerRequest
-from controller_harness import ControllerHarness, directory
+from tests.support.nodes.controller_harness import ControllerHarness, directory
 
 NEW, OTHER, THIRD = b"n" * 16, b"o" * 16, b"t" * 16
 

@@ -8,8 +8,8 @@ from barnabas.protocol import codec
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.errors import WireError
 from barnabas.server.requests.apis import APIS, served_request_class
-from controller_harness import ControllerHarness
-from permissions import sample
+from tests.support.nodes.controller_harness import ControllerHarness
+from tests.support.security.permissions import sample
 
 DECIDED = [
     (key, version)

@@ -24,7 +24,7 @@ from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlte
 from barnabas.protocol.messages.unregister_broker import UnregisterBrokerRequest
 from barnabas.protocol.messages.update_features import UpdateFeaturesRequest
 from barnabas.replicated.runtime import Result
-from controller_harness import ControllerHarness
+from tests.support.nodes.controller_harness import ControllerHarness
 
 ID, OTHER_ID = b"1" * 16, b"2" * 16
 TOPIC = 2

@@ -14,7 +14,7 @@ from barnabas.protocol.messages.create_topics import CreateTopicsRequest, Create
 from barnabas.protocol.messages.envelope import EnvelopeRequest, EnvelopeResponse
 from barnabas.server.authentication.principal import Principal
 from barnabas.server.requests.dispatch import Request
-from server_harness import ServerHarness
+from tests.support.nodes.server_harness import ServerHarness
 
 
 async def test_an_answer_that_cannot_be_sent_fails_alone(nursery: trio.Nursery) -> None:

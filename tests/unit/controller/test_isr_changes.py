@@ -8,7 +8,7 @@ from barnabas.metadata.records import LeaderRecoveryState
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.alter_partition import AlterPartitionRequest
 from barnabas.protocol.messages.delete_topics import DeleteTopicsRequest
-from controller_harness import ControllerHarness
+from tests.support.nodes.controller_harness import ControllerHarness
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from barnabas.metadata.records import NO_LEADER, LeaderRecoveryState, ResourceTy
 from barnabas.protocol.error_replies import error_reply
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.elect_leaders import ElectLeadersRequest
-from controller_harness import ControllerHarness
+from tests.support.nodes.controller_harness import ControllerHarness
 
 
 def harness(**config: object) -> ControllerHarness:

@@ -15,7 +15,7 @@ from barnabas.protocol.messages.alter_client_quotas import AlterClientQuotasRequ
 from barnabas.protocol.messages.create_partitions import CreatePartitionsRequest
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest
 from barnabas.protocol.messages.delete_topics import DeleteTopicsRequest
-from controller_harness import ControllerHarness
+from tests.support.nodes.controller_harness import ControllerHarness
 
 Names = dict[str, str | None]
 ALICE: Names = {"user": "alice"}

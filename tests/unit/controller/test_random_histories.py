@@ -8,7 +8,7 @@ from barnabas.metadata.records import DIRECTORY_LOST, NO_LEADER, ResourceType
 from barnabas.metadata.topics import PartitionKey
 from barnabas.protocol.messages.delete_topics import DeleteTopicsRequest
 from barnabas.protocol.messages.elect_leaders import ElectLeadersRequest
-from controller_harness import ControllerHarness
+from tests.support.nodes.controller_harness import ControllerHarness
 
 
 class History:

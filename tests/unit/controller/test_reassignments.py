@@ -12,7 +12,7 @@ from barnabas.protocol.messages.list_partition_reassignments import (
     ListPartitionReassignmentsRequest,
     ListPartitionReassignmentsResponse,
 )
-from controller_harness import ControllerHarness, directory
+from tests.support.nodes.controller_harness import ControllerHarness, directory
 
 Ids = tuple[int, ...]
 

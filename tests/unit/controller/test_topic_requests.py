@@ -13,7 +13,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.create_partitions import CreatePartitionsRequest
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest
 from barnabas.protocol.messages.delete_topics import DeleteTopicsRequest
-from controller_harness import ControllerHarness, directory
+from tests.support.nodes.controller_harness import ControllerHarness, directory
 
 Topic = CreateTopicsRequest.CreatableTopic
 Config = CreateTopicsRequest.CreatableTopicConfig

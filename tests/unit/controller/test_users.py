@@ -8,7 +8,7 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_user_scram_credentials import AlterUserScramCredentialsRequest as Request
-from controller_harness import ControllerHarness
+from tests.support.nodes.controller_harness import ControllerHarness
 
 
 def new(name: str, mechanism: int = 1, iterations: int = 4096) -> Any:

@@ -22,7 +22,7 @@ from barnabas.metadata.records import (
     TopicRecord,
     UnregisterBrokerRecord,
 )
-from random_records import RandomRecords, broker, check_sets, keys, replay, topic, uuid
+from tests.support.nodes.random_records import RandomRecords, broker, check_sets, keys, replay, topic, uuid
 
 
 @pytest.mark.parametrize("seed", range(12))

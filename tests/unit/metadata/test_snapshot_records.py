@@ -38,7 +38,7 @@ from barnabas.metadata.records import (
     UnregisterBrokerRecord,
     UserScramCredentialRecord,
 )
-from random_records import RandomRecords, check_sets, replay, topic, uuid
+from tests.support.nodes.random_records import RandomRecords, check_sets, replay, topic, uuid
 
 BROKERS = [
     RegisterBrokerRecord(

@@ -16,7 +16,7 @@ import trio
 from barnabas.net.send_queue import SendQueue
 from barnabas.net.transport import TcpNetwork, Transport
 from barnabas.protocol.types import FileSlice, Part
-from names import names
+from tests.support.clusters.host_names import names
 
 SECONDS = 60.0
 

@@ -14,7 +14,7 @@ from barnabas.net.memory import MemoryNetwork, memory_pair
 from barnabas.net.tls import TlsNetwork, TlsTransport
 from barnabas.net.transport import TcpNetwork, TlsError, Transport
 from barnabas.protocol.types import FileSlice, Part
-from tls import HOST, TlsMemoryNetwork, authority, client_context, server_context
+from tests.support.security.tls import HOST, TlsMemoryNetwork, authority, client_context, server_context
 
 Connect = Callable[[MemoryNetwork, ssl.SSLContext], Awaitable[Transport]]
 

@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from barnabas.protocol.records import _compiled, twin
-from record_fuzz import INT64, SOURCE, compare, fuzz
+from tests.support.record_fuzz import INT64, SOURCE, compare, fuzz
 
 numbers = st.integers(-100, 100) | st.integers(-INT64, INT64 - 1)
 fields = st.none() | st.binary(max_size=80) | st.just(bytes(9000))

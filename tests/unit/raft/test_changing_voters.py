@@ -13,8 +13,8 @@ import pytest
 from barnabas.protocol.errors import ErrorCode
 from barnabas.raft import own_place
 from barnabas.raft.roles.leader import Leader
-from raft_membership import refused
-from raft_simulation import Faults, Simulation, Violation
+from tests.support.raft.membership import refused
+from tests.support.raft.simulation import Faults, Simulation, Violation
 
 BUSY = Faults(
     change_every=0.01,
@@ -88,7 +88,7 @@ def test_a_voter_that_moved_tells_the_others() -> None:
     assert simulation.run_until(simulation.now + 10.0, simulation.membership.is_complete)
 
 
-# --- broken rules are found, and more of them in `tests/simulation/mutants/quorum.py` ---
+# --- broken rules are found, and more of them in `tests/simulation/mutants/bugs/quorum.py` ---
 
 
 def assert_found(faults: Faults, voters: int = 3, *, first: int = 0) -> None:

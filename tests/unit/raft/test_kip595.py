@@ -8,7 +8,7 @@ from barnabas.raft.node import RaftNode
 from barnabas.raft.roles.follower import Follower
 from barnabas.raft.roles.leader import Leader
 from barnabas.raft.roles.resigned import Resigned
-from raft_scenario import RaftScenario
+from tests.support.raft.scenario import RaftScenario
 
 
 @pytest.fixture

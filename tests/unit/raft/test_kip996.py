@@ -9,7 +9,7 @@ import pytest
 from barnabas.raft.roles.follower import Follower
 from barnabas.raft.roles.prospective import Prospective
 from barnabas.raft.roles.unattached import Unattached
-from raft_scenario import RaftScenario
+from tests.support.raft.scenario import RaftScenario
 
 
 @pytest.fixture

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from raft_scenario import RaftScenario
-from scenarios import check_scenario
+from tests.support.raft.scenario import RaftScenario
+from tests.support.scenarios import check_scenario
 
 FILES = sorted((Path(__file__).parents[2] / "scenarios" / "raft").glob("*.txt"))
 

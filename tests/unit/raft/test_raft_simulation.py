@@ -13,7 +13,7 @@ from barnabas.raft.progress import majority_offset
 from barnabas.raft.roles.leader import Leader
 from barnabas.raft.roles.role import Role
 from barnabas.raft.roles.unattached import Unattached
-from raft_simulation import Faults, Simulation, Violation
+from tests.support.raft.simulation import Faults, Simulation, Violation
 
 STORM = Faults(
     crash_every=0.1, longest_delay=0.05, longest_sync=0.02, leader_crashes=0.8, batches_a_fetch=1, power_loss=False

@@ -9,7 +9,7 @@ import pytest
 from barnabas.registry.formats.library import Limits
 from barnabas.registry.guids import guid
 from barnabas.registry.records import Schema
-from memory_registry import MemoryRegistry
+from tests.support.registry.memory_registry import MemoryRegistry
 
 RECORD = '{"type":"record","name":"Order","fields":[{"name":"n","type":"int"}]}'
 WITH_DEFAULT = (

@@ -10,7 +10,7 @@ import pytest
 from barnabas.registry.permissions import Rights, read_rule
 from barnabas.registry.rest.http import handler
 from barnabas.server.http.server import Answer
-from memory_registry import MemoryRegistry, ask
+from tests.support.registry.memory_registry import MemoryRegistry, ask
 
 ITEM = '{"type":"record","name":"Item","fields":[]}'
 ITEMS = '{"type":"array","items":"Item"}'

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from barnabas.registry.formats.avro import parse
-from schema_pairs import verdict, word
+from tests.support.registry.schema_pairs import verdict, word
 
 PRIMITIVES = ("null", "boolean", "int", "long", "float", "double", "bytes", "string")
 # Old type from left to right, new type from top to bottom: x if the new one reads what the old one wrote.

@@ -15,7 +15,7 @@ from barnabas.registry.records import Schema
 from barnabas.registry.state import State
 from barnabas.registry.subjects import Subject
 from barnabas.registry.work import MOST_STEPS, TooMuchWork, Work, most_steps
-from memory_registry import MemoryRegistry
+from tests.support.registry.memory_registry import MemoryRegistry
 
 
 def avro_union(first: int, count: int = 200) -> str:

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from memory_registry import MemoryRegistry
+from tests.support.registry.memory_registry import MemoryRegistry
 
 RULE = {"name": "hide", "type": "ENCRYPT", "tags": ["PII", "A"]}
 CONTRACT = {"metadata": {"properties": {"team": "post"}}, "ruleSet": {"domainRules": [RULE]}}

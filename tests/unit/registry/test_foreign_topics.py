@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from foreign_schemas import CONFLUENT, KARAPACE, ORDER, Records
-from memory_registry import MemoryRegistry
+from tests.support.registry.foreign_schemas import CONFLUENT, KARAPACE, ORDER, Records
+from tests.support.registry.memory_registry import MemoryRegistry
 
 
 def opened(records: Records, *, compacted: bool) -> MemoryRegistry:

@@ -11,13 +11,13 @@ from typing import Any
 import h11
 import pytest
 
-import memory_registry
 from barnabas.registry.formats.library import Library
 from barnabas.registry.rest.api import Api
 from barnabas.registry.rest.http import handler
 from barnabas.registry.rest.login import read_users, with_login
 from barnabas.server.http.server import Handler, HttpError, HttpRequest
-from memory_registry import MemoryLog
+from tests.support.registry import memory_registry
+from tests.support.registry.memory_registry import MemoryLog
 
 
 async def ask(handle: Handler, method: str, target: str, body: bytes = b"", **headers: str) -> tuple[int, Any]:

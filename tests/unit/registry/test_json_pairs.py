@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from barnabas.registry.formats.json_schema import parse
-from schema_pairs import verdict
+from tests.support.registry.schema_pairs import verdict
 
 INT, TEXT, NUMBER, NULL = ({"type": kind} for kind in ("integer", "string", "number", "null"))
 

@@ -14,7 +14,7 @@ from barnabas.registry.rest.api import Api
 from barnabas.registry.rest.http import handler
 from barnabas.registry.rest.response_cache import KeptAnswers
 from barnabas.server.http.server import Answer, Handler, HttpRequest
-from memory_registry import MemoryLog
+from tests.support.registry.memory_registry import MemoryLog
 
 
 @pytest.fixture

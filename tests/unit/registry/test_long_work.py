@@ -14,7 +14,7 @@ import trio.testing
 from barnabas.registry.long_work import LONG, result_of
 from barnabas.registry.work import Work
 from barnabas.registry.workers import Workers
-from memory_registry import MemoryRegistry
+from tests.support.registry.memory_registry import MemoryRegistry
 
 T = TypeVar("T")
 DOC = "x" * LONG

@@ -10,7 +10,7 @@ from google.protobuf.descriptor_pb2 import FileDescriptorProto
 
 from barnabas.registry.records import Schema, SchemaVersion, encode
 from barnabas.registry.subjects import Subject
-from memory_registry import MemoryRegistry
+from tests.support.registry.memory_registry import MemoryRegistry
 
 PROTO3 = 'syntax = "proto3"; package p; '
 RULES = PROTO3 + 'import "validate/validate.proto"; '

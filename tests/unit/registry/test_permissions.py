@@ -11,7 +11,7 @@ from barnabas.registry.permissions import EVERYTHING, Operation, Rights, read_ru
 from barnabas.registry.rest.login import read_permissions
 from barnabas.registry.rest.routes import ROUTES, find_route
 from barnabas.registry.subjects import Subject
-from memory_registry import MemoryRegistry
+from tests.support.registry.memory_registry import MemoryRegistry
 
 INT, LONG, TEXT = ({"schema": f'"{name}"'} for name in ("int", "long", "string"))
 REQUESTS: list[tuple[str, Any, str]] = [

@@ -10,7 +10,7 @@ from itertools import product
 import pytest
 
 from barnabas.registry.formats.protobuf import parse
-from schema_pairs import verdict
+from tests.support.registry.schema_pairs import verdict
 
 GROUPS = (
     ("int32", "int64", "uint32", "uint64", "bool", "E"),

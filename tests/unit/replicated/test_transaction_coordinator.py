@@ -9,8 +9,8 @@ import pytest
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.add_partitions_to_txn import AddPartitionsToTxnRequest
 from barnabas.replicated.transactions.metadata import TransactionState
-from broker_harness import FakeRequest
-from transaction_harness import GROUP_PARTITION, NOW_MS, TransactionHarness, begun
+from tests.support.coordinators.transaction_harness import GROUP_PARTITION, NOW_MS, TransactionHarness, begun
+from tests.support.nodes.broker_harness import FakeRequest
 
 FIRST, SECOND = 4, 5
 """Versions of EndTxn that stand for the first and the second version of the protocol."""

@@ -6,7 +6,7 @@ import pytest
 
 from barnabas.protocol.errors import ErrorCode
 from barnabas.replicated.transactions.metadata import TransactionState
-from transaction_harness import TransactionHarness, begun, with_epoch
+from tests.support.coordinators.transaction_harness import TransactionHarness, begun, with_epoch
 
 SECOND = 5
 """The version of EndTxn that stands for the second version of the protocol."""

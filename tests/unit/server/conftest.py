@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 import trio
 
-from logs import capture_logs
-from quick_syncs import quick_syncs as quick_syncs
-from server_harness import ServerHarness
+from tests.support.logs import capture_logs
+from tests.support.nodes.server_harness import ServerHarness
+from tests.support.quick_syncs import quick_syncs as quick_syncs
 
 
 @pytest.fixture

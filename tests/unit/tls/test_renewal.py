@@ -11,7 +11,7 @@ from structlog.testing import capture_logs
 from barnabas.server.listeners.node_connections import ChangeableLink
 from barnabas.server.settings.settings import SettingsError
 from barnabas.server.tls import renewal
-from tls_meeting import DAY, Issued, client, listener, meet, node_settings
+from tests.support.security.tls_meeting import DAY, Issued, client, listener, meet, node_settings
 
 ROOT = Issued("root", ca=True, end=100 * DAY)
 ISSUING = Issued("issuing", ROOT, ca=True, end=100 * DAY)

@@ -14,8 +14,8 @@ from barnabas.client.tls.properties import context_of_properties
 from barnabas.client.tls.settings import TlsMistake
 from barnabas.client.tls.stores import read_authorities, read_identity
 from barnabas.server.settings.settings import SettingsError
-from tls import STORES
-from tls_meeting import Issued, client, listener, meet
+from tests.support.security.tls import STORES
+from tests.support.security.tls_meeting import Issued, client, listener, meet
 
 JKS, OTHER, KEY = "störe-secret", "store-secret", "key-secret"
 TRUST = {"ssl.truststore.location": str(STORES / "trust.jks")}

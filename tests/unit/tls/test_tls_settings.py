@@ -16,8 +16,8 @@ from barnabas.registry.settings import node_settings as of_registry
 from barnabas.server.settings.definitions import node_definitions
 from barnabas.server.settings.settings import SettingsError
 from barnabas.server.tls import encrypted
-from tls import STORES
-from tls_meeting import client, listener, meet, node_settings
+from tests.support.security.tls import STORES
+from tests.support.security.tls_meeting import client, listener, meet, node_settings
 
 BASE = {
     "ssl.keystore.location": str(STORES / "node.jks"),

@@ -16,8 +16,17 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.delete_groups import DeleteGroupsRequest
 from barnabas.replicated.groups.classic.group import ClassicGroup, ClassicState
 from barnabas.replicated.groups.config import GroupConfig
-from group_harness import Asked, GroupHarness
-from group_requests import commit, delete_offsets, fetch, heartbeat, join, leave, sync, txn_commit
+from tests.support.coordinators.group_harness import Asked, GroupHarness
+from tests.support.coordinators.group_requests import (
+    commit,
+    delete_offsets,
+    fetch,
+    heartbeat,
+    join,
+    leave,
+    sync,
+    txn_commit,
+)
 
 CLIENTS = st.integers(0, 4)
 PROTOCOLS = st.sampled_from([(("a", b"1"),), (("a", b"1"), ("b", b"2")), (("b", b"2"), ("a", b"1")), (("a", b"3"),)])

@@ -7,8 +7,8 @@ import pytest
 from barnabas.protocol.errors import ErrorCode
 from barnabas.replicated.groups.classic.group import ClassicGroup
 from barnabas.replicated.groups.config import GroupConfig
-from group_harness import Asked, GroupHarness
-from group_requests import heartbeat, join, leave, subscription, sync
+from tests.support.coordinators.group_harness import Asked, GroupHarness
+from tests.support.coordinators.group_requests import heartbeat, join, leave, subscription, sync
 
 
 def harness(**config: float) -> GroupHarness:

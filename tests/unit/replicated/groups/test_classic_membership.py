@@ -8,8 +8,8 @@ import pytest
 
 from barnabas.protocol.errors import ErrorCode
 from barnabas.replicated.groups.config import GroupConfig
-from group_harness import GroupHarness
-from group_requests import heartbeat, join, leave, sync
+from tests.support.coordinators.group_harness import GroupHarness
+from tests.support.coordinators.group_requests import heartbeat, join, leave, sync
 
 
 @pytest.fixture

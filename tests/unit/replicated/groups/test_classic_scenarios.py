@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from group_scenario import GroupScenario
-from scenarios import check_scenario
+from tests.support.coordinators.group_scenario import GroupScenario
+from tests.support.scenarios import check_scenario
 
 SCENARIOS = Path(__file__).parents[3] / "scenarios" / "groups"
 

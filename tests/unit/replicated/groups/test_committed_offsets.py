@@ -10,8 +10,17 @@ from barnabas.metadata.records import RemoveTopicRecord, TopicRecord
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.delete_groups import DeleteGroupsRequest
 from barnabas.replicated.groups.config import GroupConfig
-from group_harness import START_MS, Asked, GroupHarness
-from group_requests import commit, delete_offsets, fetch, join, leave, subscription, sync, txn_commit
+from tests.support.coordinators.group_harness import START_MS, Asked, GroupHarness
+from tests.support.coordinators.group_requests import (
+    commit,
+    delete_offsets,
+    fetch,
+    join,
+    leave,
+    subscription,
+    sync,
+    txn_commit,
+)
 
 ID, OTHER_ID = bytes(range(16)), bytes(range(16, 32))
 

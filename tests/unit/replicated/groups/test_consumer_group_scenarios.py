@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from consumer_group_scenario import ConsumerGroupScenario
-from scenarios import check_scenario
+from tests.support.coordinators.consumer_group_scenario import ConsumerGroupScenario
+from tests.support.scenarios import check_scenario
 
 SCENARIOS = Path(__file__).parents[3] / "scenarios" / "consumer_groups"
 

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from barnabas.protocol.errors import ErrorCode
 from barnabas.replicated.groups.consumer.group import ConsumerGroup, each_partition
 from barnabas.replicated.records import OFFSETS, CoordinatorRecord, Record
-from consumer_groups import GROUP, ConsumerGroupsHarness, Member, settle
+from tests.support.coordinators.consumer_groups import GROUP, ConsumerGroupsHarness, Member, settle
 
 TOPICS = ["orders", "payments", "audit"]
 WORDS = "join join beat beat beat leave away crash subscribe pattern lazy topic failover time refuse"

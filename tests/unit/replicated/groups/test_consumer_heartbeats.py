@@ -13,8 +13,8 @@ from barnabas.protocol.messages.offset_commit import OffsetCommitRequest
 from barnabas.replicated.groups.assignors import ASSIGNORS
 from barnabas.replicated.groups.consumer.heartbeat import check_heartbeat
 from barnabas.replicated.groups.offsets.commit import check_txn_commit
-from consumer_groups import GROUP, ConsumerGroupsHarness, Member, settle, topic_id
-from group_requests import txn_commit
+from tests.support.coordinators.consumer_groups import GROUP, ConsumerGroupsHarness, Member, settle, topic_id
+from tests.support.coordinators.group_requests import txn_commit
 
 JOIN: dict[str, Any] = {
     "group_id": GROUP,

@@ -11,9 +11,9 @@ from barnabas.replicated.groups.events import (
     OffsetsExpired,
     Rebalanced,
 )
-from consumer_groups import GROUP, ConsumerGroupsHarness, Member
-from group_harness import GroupHarness
-from group_requests import commit, delete_offsets, join, leave, sync, txn_commit
+from tests.support.coordinators.consumer_groups import GROUP, ConsumerGroupsHarness, Member
+from tests.support.coordinators.group_harness import GroupHarness
+from tests.support.coordinators.group_requests import commit, delete_offsets, join, leave, sync, txn_commit
 
 
 def stable() -> GroupHarness:

@@ -8,8 +8,8 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.describe_groups import DescribeGroupsRequest, DescribeGroupsResponse
 from barnabas.protocol.messages.list_groups import ListGroupsRequest
 from barnabas.replicated.groups.config import GroupConfig
-from group_harness import GroupHarness
-from group_requests import commit, join, leave, sync
+from tests.support.coordinators.group_harness import GroupHarness
+from tests.support.coordinators.group_requests import commit, join, leave, sync
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from consumer_groups import ConsumerGroupsHarness, Member, settle
+from tests.support.coordinators.consumer_groups import ConsumerGroupsHarness, Member, settle
 
 
 def test_a_pattern_does_not_find_hidden_topics() -> None:

@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 from barnabas.protocol.errors import ErrorCode
 from barnabas.replicated.groups.config import GroupConfig
 from barnabas.replicated.groups.consumer.group import ConsumerGroup
-from consumer_groups import GROUP, ConsumerGroupsHarness, Member
-from eager_members import EagerMember
+from tests.support.coordinators.consumer_groups import GROUP, ConsumerGroupsHarness, Member
+from tests.support.coordinators.eager_members import EagerMember
 
 WORDS = "step step step step leave crash switch grow failover refuse time"
 STEP = st.tuples(st.sampled_from(WORDS.split()), st.integers(0, 3))

@@ -7,8 +7,17 @@ import pytest
 from barnabas.replicated.groups.classic.group import ClassicGroup
 from barnabas.replicated.groups.config import GroupConfig
 from barnabas.replicated.groups.offsets.state import GroupOffsets
-from group_harness import GroupHarness
-from group_requests import commit, delete_offsets, heartbeat, join, leave, subscription, sync, txn_commit
+from tests.support.coordinators.group_harness import GroupHarness
+from tests.support.coordinators.group_requests import (
+    commit,
+    delete_offsets,
+    heartbeat,
+    join,
+    leave,
+    subscription,
+    sync,
+    txn_commit,
+)
 
 HOUR = 3600.0
 RETENTION = 24 * HOUR

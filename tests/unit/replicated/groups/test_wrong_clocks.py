@@ -5,7 +5,7 @@ Simulated clock jumps found both: partitions of a group were with nobody, hours 
 
 from __future__ import annotations
 
-from consumer_groups import ConsumerGroupsHarness, Member, settle
+from tests.support.coordinators.consumer_groups import ConsumerGroupsHarness, Member, settle
 
 HOURS_MS = 12 * 3_600_000
 

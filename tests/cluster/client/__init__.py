@@ -1,0 +1,1 @@
+"""Barnabas's own client library against real clusters."""

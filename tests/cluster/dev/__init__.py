@@ -1,0 +1,1 @@
+"""`barnabas dev`, as its user sees it."""

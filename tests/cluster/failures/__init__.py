@@ -1,0 +1,1 @@
+"""Nodes are killed and disks fail, and nothing that was acknowledged is lost."""

@@ -1,0 +1,1 @@
+"""What an operator changes in a running cluster: replicas, listeners and settings."""

@@ -1,0 +1,1 @@
+"""librdkafka, aiokafka and kafka-python against real clusters."""

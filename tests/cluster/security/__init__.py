@@ -1,0 +1,1 @@
+"""Clusters with TLS, logins, permissions and an audit log."""

@@ -1,0 +1,1 @@
+"""The clusters and fixtures that `barnabas.testing` gives to users' tests."""

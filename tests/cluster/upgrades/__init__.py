@@ -1,0 +1,1 @@
+"""Clusters and directories of earlier releases work with this one."""

@@ -1,0 +1,170 @@
+"""Directories that earlier releases wrote open whole: each folder of `formats` is one format, written by
+`tests/support/releases/format_writer.py` with the release that had it.
+Broker 2 was killed, all else was stopped in order.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, closing
+from functools import partial
+from pathlib import Path
+
+import pytest
+import trio
+
+from barnabas.broker.process import run_broker
+from barnabas.client import Acl, AclOperation, AclResource, Admin, BrokerError, Consumer, Producer
+from barnabas.client.admin import TOPIC, QuotaEntity
+from barnabas.client.cluster import Cluster
+from barnabas.client.schemas.http import exchange
+from barnabas.controller.process import run_controller
+from barnabas.net.memory import MemoryNetwork
+from barnabas.protocol.record_batch import iter_batches
+from barnabas.registry.process import run_registry
+from barnabas.registry.settings import RegistrySettings
+from barnabas.server.environment import Environment, wall_clock_ms
+from barnabas.server.process import StopRequest
+from barnabas.server.settings.settings import Settings
+from tests.support.clusters.in_process import until
+
+pytestmark = pytest.mark.cluster
+
+FORMATS = Path(__file__).parents[1] / "formats"
+CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
+ANY_TIMESTAMP = f"log.message.timestamp.after.max.ms={2**63 - 1}"
+ORDERS = sorted(f"order {n} by {codec} ".encode() * 4 for codec in CODECS for n in range(10))
+
+
+ALL = sorted((path.name for path in FORMATS.iterdir()), key=int)
+
+
+@pytest.fixture(params=ALL)
+def folders(request, tmp_path):
+    copy = Path(shutil.copytree(FORMATS / request.param, tmp_path / "cluster"))
+    return sorted(filter(Path.is_dir, copy.iterdir()), reverse=True)
+
+
+def clock_of(folders):
+    """Goes on from the controller's last record. By the real time, offsets and transactional ids have expired."""
+    segment = max(folders[0].glob("data/__cluster_metadata-0/*.log"))
+    behind = wall_clock_ms() - max(batch.max_timestamp for batch in iter_batches(segment.read_bytes()))
+    return lambda: wall_clock_ms() - behind
+
+
+@asynccontextmanager
+async def running(folders: list[Path]) -> AsyncIterator[Cluster]:
+    """The nodes of these folders, the controller first. The addresses they know are free on a network in memory."""
+    environment, stop = Environment(network=MemoryNetwork(), clock_ms=clock_of(folders)), StopRequest()
+    async with trio.open_nursery() as nursery:
+        handles, addresses = [], []
+        for folder in folders:
+            [file] = folder.glob("*.properties")
+            overrides = [f"log.dirs={folder / 'data'}", "http.listener=none", ANY_TIMESTAMP]
+            settings = Settings.load(file, environment={}, overrides=overrides)
+            run = run_controller if file.stem == "controller" else run_broker
+            handles.append(await nursery.start(partial(run, settings, environment=environment, stop=stop)))
+            if run is run_broker:
+                addresses.append(settings.list("listeners")[0].partition("://")[2])
+        await until(lambda: all(handle.ready() for handle in handles))
+        async with Cluster(",".join(addresses), network=environment.network) as cluster:
+            yield cluster
+        stop.request("the test is over")
+
+
+async def values(cluster, topic, partitions=1, **settings):
+    """The values that a topic holds now."""
+    async with Consumer(cluster, **settings) as consumer:
+        await consumer.assign({(topic, index): "earliest" for index in range(partitions)}, stop_at_end=True)
+        return [record.value async for record in consumer]
+
+
+async def check_all_is_there(cluster):
+    assert sorted(await values(cluster, "orders", 2)) == ORDERS
+    assert set(await values(cluster, "latest")) >= {b"v3", b"v4", b"v5", b"after the crash"}
+    assert await values(cluster, "payments", isolation_level="read_committed") == [b"commit 0", b"commit 2"]
+    async with Admin(cluster) as admin:
+        assert {topic.name for topic in await admin.list_topics() if not topic.name.startswith("_")} == {
+            "orders",
+            "latest",
+            "payments",
+        }
+        for group in ("readers", "watchers"):
+            committed = await admin.group_offsets(group)
+            assert {place: each.offset for place, each in committed.items()} == {("orders", 0): 20, ("orders", 1): 25}
+        settings = {each.name: each.value for each in (await admin.describe_configs(TOPIC, ["orders"]))["orders"]}
+        assert settings["retention.ms"] == "-1"
+        assert "payer" in [each.transactional_id for each in await admin.list_transactions()]
+
+
+@pytest.mark.parametrize("folders", ["1"], indirect=True)
+async def test_the_cluster_is_raised_to_the_level_of_this_release(folders):
+    async with running(folders) as cluster, Admin(cluster) as admin:
+        before = (await admin.describe_features())["metadata.version"]
+        assert before.level < before.highest
+        await admin.update_features({"metadata.version": before.highest})
+        await check_all_is_there(cluster)
+    async with running(folders) as cluster, Admin(cluster) as admin:
+        assert (await admin.describe_features())["metadata.version"].level == before.highest
+        await check_all_is_there(cluster)
+
+
+async def test_everything_is_there_and_goes_on(folders):
+    async with running(folders) as cluster:
+        await check_all_is_there(cluster)
+        async with Producer(cluster) as producer:
+            for topic, offset in (("orders", 25), ("latest", 7)):
+                assert (await producer.send(topic, b"new", key=b"new", partition=0)).offset == offset
+        async with Producer(cluster, transactional_id="payer") as producer, producer.transaction():
+            await producer.send("payments", b"commit 3")
+    async with running(folders) as cluster:
+        assert b"new" in await values(cluster, "orders", 2)
+        committed = await values(cluster, "payments", isolation_level="read_committed")
+        assert committed == [b"commit 0", b"commit 2", b"commit 3"]
+
+
+def login(cluster, user, password, **more):
+    settings = {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "SCRAM-SHA-512", **more}
+    return Cluster("127.0.0.1:21310", network=cluster._network, sasl_username=user, sasl_password=password, **settings)
+
+
+@pytest.mark.parametrize("folders", ALL[1:], indirect=True)
+async def test_users_keep_their_passwords_permissions_quotas_and_tokens(folders):
+    token = json.loads((folders[0].parent / "answers.json").read_text())["token"]
+    assert len(list(folders[0].glob("data/__cluster_metadata-0/*.checkpoint"))) > 1
+    for _ in range(2):  # the second start reads what this release made of the files
+        async with running(folders) as cluster, Admin(cluster) as admin:
+            assert await admin.describe_users() == {"alice": {"SCRAM-SHA-512": 4096}, "bob": {"SCRAM-SHA-256": 8192}}
+            assert await admin.describe_acls() == [Acl(AclResource.TOPIC, "orders", "User:alice", AclOperation.READ)]
+            assert await admin.describe_quotas() == {QuotaEntity(user="alice"): {"producer_byte_rate": 1_000_000}}
+            async with login(cluster, "alice", "alice's password") as alice, Admin(alice) as hers:
+                assert sorted(await values(alice, "orders", 2)) == ORDERS
+                [kept] = await hers.describe_delegation_tokens()
+                assert (kept.id, kept.password) == (token["id"], token["password"])
+            async with login(cluster, token["id"], token["password"], sasl_tokenauth=True) as by_token:
+                assert sorted(await values(by_token, "orders", 2)) == ORDERS
+            async with login(cluster, "bob", "bob's password", sasl_mechanism="SCRAM-SHA-256") as bob:
+                with pytest.raises(BrokerError, match="TOPIC_AUTHORIZATION_FAILED"):
+                    await values(bob, "orders", 2)
+
+
+async def ask_registry(network, method, path, body=None):
+    headers = [("Host", "registry"), ("Content-Type", "application/json")]
+    with closing(await network.connect("127.0.0.1", 8081)) as transport:
+        _, answer = await exchange(transport, method, path, headers, b"" if body is None else json.dumps(body).encode())
+    return json.loads(answer)
+
+
+@pytest.mark.parametrize("folders", ALL[1:], indirect=True)
+async def test_the_registry_answers_as_before_and_takes_new_versions(folders):
+    answers = json.loads((folders[0].parent / "answers.json").read_text())["registry"]
+    async with running(folders) as cluster, trio.open_nursery() as nursery:
+        await nursery.start(run_registry, RegistrySettings("", "127.0.0.1:8081"), cluster, cluster._network)
+        ask = partial(ask_registry, cluster._network)
+        assert [{**each, "answer": await ask(*each["question"])} for each in answers] == answers
+        wider = '{"type": "record", "name": "Order", "fields": [{"name": "n", "type": "double"}]}'
+        assert (await ask("POST", "/subjects/orders-value/versions", {"schema": wider}))["id"] == 8
+        assert (await ask("POST", "/subjects/orders-value/versions", {"schema": '"string"'}))["error_code"] == 40901
+        nursery.cancel_scope.cancel()

@@ -1,0 +1,1 @@
+"""A cluster on network namespaces as hosts, which fail in several ways. It needs root."""

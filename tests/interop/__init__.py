@@ -1,0 +1,1 @@
+"""Barnabas beside Apache Kafka, its tools, and clients in other languages."""

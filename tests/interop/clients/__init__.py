@@ -1,0 +1,1 @@
+"""Clients in Java, Go, Node and Python do the same things with Barnabas."""

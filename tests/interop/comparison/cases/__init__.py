@@ -1,0 +1,1 @@
+"""The cases of the comparison. Every module below this folder is loaded, and registers its own."""

@@ -1,0 +1,1 @@
+"""Cases about connections, topics, settings, users and the quorum."""

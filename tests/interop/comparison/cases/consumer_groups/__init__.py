@@ -1,0 +1,1 @@
+"""Cases of the consumer group protocol (KIP-848)."""

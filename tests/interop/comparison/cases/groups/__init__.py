@@ -1,0 +1,1 @@
+"""Cases of classic groups, and of the offsets that groups commit."""

@@ -1,0 +1,1 @@
+"""Cases that write, read and delete records."""

@@ -1,0 +1,1 @@
+"""Requests in a few words, for the cases."""

@@ -1,0 +1,10 @@
+"""Clients alone against unkind brokers: some conversations each time that the tests run."""
+
+import pytest
+
+from tests.simulation.client.conversation import run_client_seed
+
+
+@pytest.mark.parametrize("seed", [2, 3, 5, 6])
+def test_clients_keep_their_promises(seed):
+    run_client_seed(seed)

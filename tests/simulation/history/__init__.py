@@ -1,0 +1,1 @@
+"""What clients did and saw, and the checkers that look for anomalies in it when a run is over."""

@@ -1,0 +1,49 @@
+"""Bugs that keep clients waiting, though somebody could serve them."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+import trio
+
+from barnabas.broker.handlers.cluster.create_topics import CreateTopicsHandler
+from barnabas.broker.metadata.cache import MetadataCache
+from barnabas.broker.metadata.relay import MetadataRelay
+from tests.simulation.mutants.mutant import Mutant, Patch, nothing
+from tests.simulation.scripted.controllers import early_clients, lost_controllers
+
+
+async def _ask_nobody(self: MetadataRelay) -> None:
+    await trio.sleep_forever()
+
+
+async def _wait_for_nobody(self: CreateTopicsHandler, *_: Any) -> bool:
+    return False
+
+
+MUTANTS: Final = (
+    Mutant(
+        "a broker without controllers asks nobody who leads",
+        (Patch(MetadataRelay, "run", _ask_nobody),),
+        seed=1,
+        alone=lost_controllers.run_seed,
+    ),
+    Mutant(
+        "a broker that reaches nobody keeps its clients",
+        (Patch(MetadataRelay, "_tell", nothing),),
+        seed=3,
+        alone=lost_controllers.run_seed,
+    ),
+    Mutant(
+        "early clients are told of a cluster without brokers",
+        (Patch(MetadataCache, "begin_catching_up", nothing),),
+        seed=1,
+        alone=early_clients.run_seed,
+    ),
+    Mutant(
+        "topics do not wait for brokers that are just starting",
+        (Patch(CreateTopicsHandler, "_others_than", _wait_for_nobody),),
+        seed=1,
+        alone=early_clients.run_seed,
+    ),
+)

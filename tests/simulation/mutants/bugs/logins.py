@@ -1,0 +1,34 @@
+"""Bugs in logins and delegation tokens."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Final
+
+from barnabas.client.authentication import handshake
+from barnabas.metadata.records import RemoveDelegationTokenRecord
+from barnabas.metadata.users import UsersImage
+from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
+from tests.simulation.scripted.security import logins
+
+
+def _keep_tokens(original: Callable[..., UsersImage], users: UsersImage, record: Any) -> UsersImage:
+    return users if isinstance(record, RemoveDelegationTokenRecord) else original(users, record)
+
+
+MUTANTS: Final = (
+    Mutant(
+        "a delegation token that was ended is still there",
+        (wrapped(UsersImage, "changed_by", _keep_tokens),),
+        seed=1,
+        alone=logins.run_seed,
+        is_slow=True,
+    ),
+    Mutant(
+        "logins are renewed when they have ended",
+        (Patch(handshake, "_SHARE_OF_LIFETIME", 1.1),),
+        seed=1,
+        alone=logins.run_seed,
+        is_slow=True,
+    ),
+)

@@ -1,0 +1,106 @@
+"""Bugs in the schema registry."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Final
+
+from barnabas.registry import compatibility
+from barnabas.registry.decisions import search
+from barnabas.registry.formats.library import Library
+from barnabas.registry.log.reader import LogReader
+from barnabas.registry.log.writer import LogWriter
+from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
+from tests.simulation.scripted.registry import one_registry, registry
+
+
+class _AnyEnd(int):
+    """An end of the log that every offset matches."""
+
+    def __ne__(self, other: object) -> bool:
+        return False
+
+    __hash__ = int.__hash__
+
+
+async def _write_anywhere(original: Callable[..., Any], reader: LogReader) -> int:
+    return _AnyEnd(await original(reader))
+
+
+def _own_id(original: Callable[..., Any], writer: LogWriter) -> Any:
+    """Nobody ends the transactions of others."""
+    vars(writer)["_transactional_id"] = writer._cluster._client_id
+    return original(writer)
+
+
+async def _do_not_wait(*_: object) -> None:
+    """As if the records had come back."""
+
+
+async def _decide_again(original: Callable[..., Any], writer: LogWriter, job: Any, producer: Any) -> None:
+    """The commit that had no answer counts as failed."""
+    job.tried = None
+    await original(writer, job, producer)
+
+
+def _with_any_version(
+    original: Callable[..., Any], key: tuple[object, ...], characters: int, do: Callable[[], Any]
+) -> Any:
+    """What a long comparison found counts for all versions."""
+    return original(key[:2], characters, do)
+
+
+def _first_texts(original: Callable[..., Any], library: Library, state: Any, subject: Any, schema: Any) -> Any:
+    """A reference keeps the text that it had when the node first saw the schema."""
+    return vars(library).setdefault("texts", {}).setdefault(schema, original(library, state, subject, schema))
+
+
+def _with_latest_offset(original: Callable[..., Any], reader: LogReader, end: int, known: int) -> None:
+    original(reader, end, reader.next)
+
+
+MUTANTS: Final = (
+    Mutant(
+        "the registry compares the end of its log with what it has read since it asked",
+        (wrapped(LogReader, "_check_end", _with_latest_offset),),
+        seed=1,
+        alone=one_registry.write_while_a_node_catches_up,
+    ),
+    Mutant(
+        "a new version of a schema does not inherit the rules of the latest one",
+        (Patch(search, "inherited", lambda schema, *_: schema),),
+        seed=1,
+        alone=one_registry.change_what_another_node_knows,
+    ),
+    Mutant(
+        "a parsed schema is used again after its reference was deleted and registered anew",
+        (wrapped(Library, "_texts", _first_texts),),
+        seed=1,
+        alone=one_registry.change_what_another_node_knows,
+    ),
+    Mutant(
+        "a long schema that fits to one version of a subject counts as compatible with the next",
+        (wrapped(compatibility, "result_of", _with_any_version),),
+        seed=1,
+        alone=one_registry.write_before_a_long_schema,
+    ),
+    Mutant(
+        "nodes of the registry write at the same time, wherever their records come",
+        (wrapped(LogWriter, "_new_producer", _own_id), wrapped(LogReader, "catch_up", _write_anywhere)),
+        seed=1,
+        alone=registry.run_seed,
+        is_slow=True,
+    ),
+    Mutant(
+        "the registry answers before its node has read the change back",
+        (Patch(LogReader, "wait_for", _do_not_wait),),
+        seed=18,
+        alone=one_registry.read_after_a_change,
+    ),
+    Mutant(
+        "a commit whose answer was lost is taken for failed, and decided again",
+        (wrapped(LogWriter, "_carry_out", _decide_again),),
+        seed=1,
+        alone=one_registry.lose_an_answer,
+    ),
+)

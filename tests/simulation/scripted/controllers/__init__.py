@@ -1,0 +1,1 @@
+"""Controllers that come and go, are out of reach, are restored, or are disturbed while they balance."""

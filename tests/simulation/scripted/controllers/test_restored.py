@@ -1,0 +1,17 @@
+"""Controllers that are restored from a backup: a few runs; `python -m tests.simulation --restored` makes many."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.scripted.controllers.restored import run_restored
+
+
+@pytest.mark.parametrize("seed", range(1, 4))
+def test_no_acknowledged_record_is_lost_with_the_controllers_memory(seed: int) -> None:
+    run_restored(seed)
+
+
+@pytest.mark.parametrize("seed", [2])
+def test_metadata_logs_that_begin_behind_snapshots(seed: int) -> None:
+    run_restored(seed, snapshots=True)

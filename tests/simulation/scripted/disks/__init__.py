@@ -1,0 +1,1 @@
+"""Disks and log directories that fail, return, fill up or are replaced."""

@@ -1,0 +1,12 @@
+"""A broker outlives the failure of one of its log directories, and so does every partition."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.scripted.disks import failed_directories
+
+
+@pytest.mark.parametrize("seed", range(1, 5))
+def test_others_lead_what_was_in_it_and_the_broker_goes_on(seed: int) -> None:
+    failed_directories.run(seed)

@@ -1,0 +1,1 @@
+"""Nodes of a schema registry beside a simulated cluster."""

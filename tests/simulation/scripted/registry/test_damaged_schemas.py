@@ -1,0 +1,99 @@
+"""A registry whose topic has records that make no sense: it skips them, says where they are, and never gives out an id
+twice.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+import trio
+
+from barnabas.client.cluster import Cluster as ClientCluster
+from barnabas.client.producer import Producer
+from barnabas.registry.records import Schema, SchemaVersion, encode
+from barnabas.registry.subjects import Subject
+from tests.simulation.scripted.registry.one_registry import TOPIC, Node, play_registry
+from tests.simulation.world.cluster import Cluster
+from tests.support.logs import capture_logs
+
+
+def schema_record(**changes: Any) -> tuple[bytes, bytes]:
+    """One that is right but for these changes."""
+    key, value = encode(SchemaVersion(Subject(".", "broken"), 1, 7, Schema('"int"')))
+    assert value is not None
+    return key, json.dumps({**json.loads(value), **changes}).encode()
+
+
+KEY, VALUE = schema_record()
+SKIPPED = {
+    "no JSON": (b"key", b"value"),
+    "an empty key": (b"", VALUE),
+    "a list": (KEY, b"[]"),
+    "cut off": (KEY, VALUE[:-9]),
+    "no type": (b"{}", VALUE),
+    "no schema": (KEY, b"{}"),
+    "an id that is text": schema_record(id="7"),
+    "a negative id": schema_record(id=-7),
+    "an id that no record can have": schema_record(id=1 << 31),
+    "a version that is none": (KEY.replace(b'"version":1', b'"version":true'), VALUE),
+    "too deep": (KEY, b"[" * 100_000),
+}
+READ = {
+    "a type of record that nobody knows": (b'{"keytype":"EXPORTER","magic":0}', b"{}"),
+    "a type of schema that nobody knows": schema_record(schemaType="THRIFT"),
+    "far too large": schema_record(schema="x" * 900_000),
+    "an id that goes back": schema_record(id=1),
+}
+
+
+def test_records_that_make_no_sense() -> None:
+    async def script(cluster: Cluster, client: ClientCluster, nursery: trio.Nursery) -> None:
+        old, new = Node(), Node()
+        await old.start(client, nursery)
+        ids, offsets = [await old.register("A")], dict[str, int]()
+        async with Producer(client) as producer:
+            for kind, (key, value) in {**SKIPPED, **READ}.items():
+                offsets[kind] = (await producer.send(TOPIC, value, key=key, timestamp=1)).offset
+        with capture_logs() as logs:
+            await new.start(client, nursery)
+        skipped = {line["offset"] for line in logs if line["event"] == "record skipped"}
+        assert {kind for kind, offset in offsets.items() if offset in skipped} == set(SKIPPED)
+        assert new.reader.skipped == len(SKIPPED)
+        ids += [await node.register(name) for node, name in ((old, "B"), (new, "C"), (old, "D"))]
+        assert ids == sorted(set(ids))
+
+    play_registry(script)
+
+
+def test_a_damaged_batch() -> None:
+    """The id of its schema is lost, and still not given out again."""
+
+    async def script(cluster: Cluster, client: ClientCluster, nursery: trio.Nursery) -> None:
+        old, new = Node(), Node()
+        await old.start(client, nursery)
+        ids = [await old.register(name) for name in ("A", "Damaged")]
+        (platter,) = cluster.brokers[0].platters.values()
+        log = next(inode for _, inode in platter.files() if b"Damaged" in inode.data)
+        platter.rot(log, log.data.index(b"Damaged"), platter.random)
+        await new.start(client, nursery)
+        assert new.reader.skipped
+        assert [version.id for version in new.reader.state.versions(Subject(".", "s"))] == ids[:1]
+        ids.append(await new.register("C", "t"))
+        assert ids == sorted(set(ids))
+
+    play_registry(script)
+
+
+def test_no_id_is_left() -> None:
+    async def script(cluster: Cluster, client: ClientCluster, nursery: trio.Nursery) -> None:
+        key, value = schema_record(id=(1 << 31) - 1)
+        async with Producer(client) as producer:
+            await producer.send(TOPIC, value, key=key, timestamp=1)
+        node = Node()
+        await node.start(client, nursery)
+        with pytest.raises(Exception, match="there are no schema ids left"):
+            await node.register("A")
+
+    play_registry(script)

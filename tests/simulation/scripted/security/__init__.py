@@ -1,0 +1,1 @@
+"""Logins and permissions that change while nodes die."""

@@ -1,9 +1,0 @@
-"""The balancer empties a broker, whatever happens to the cluster meanwhile."""
-
-from __future__ import annotations
-
-from tests.simulation import disturbed_balancer
-
-
-def test_a_drained_broker_becomes_empty() -> None:
-    disturbed_balancer.run(1)

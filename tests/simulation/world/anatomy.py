@@ -1,0 +1,78 @@
+"""What a running node is made of. Tests alone look so deep, and here alone."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from barnabas.broker.process import BrokerHandle
+
+if TYPE_CHECKING:
+    from barnabas.controller.process import ControllerHandle
+    from tests.simulation.world.cluster import Node
+
+
+def _status_of(node: Node) -> Any:
+    """A controller's `ControllerStatus`."""
+    handle: ControllerHandle | BrokerHandle = node.handle
+    if isinstance(handle, BrokerHandle):
+        handle = handle.missing.__closure__[1].cell_contents  # type: ignore[attr-defined]
+    return handle.status.__self__  # type: ignore[attr-defined]
+
+
+def quorum_of(node: Node) -> Any:
+    """A controller's `Quorum`."""
+    return _status_of(node)._quorum
+
+
+def committed_image_of(node: Node) -> Any:
+    """A controller's `MetadataImage` of what is committed."""
+    return node.release.image(_status_of(node).image)
+
+
+def newest_image_of(node: Node) -> Any:
+    """The newest `MetadataImage` that any part of the node knows to be committed."""
+    images = [committed_image_of(node)] if node.is_controller else []
+    if node.is_broker:
+        images.append(image_of(node))
+    return max(images, key=lambda image: image.offset)
+
+
+def deciding_image_of(node: Node) -> Any:
+    """A controller's newest `MetadataImage`, with what it has decided and is not committed yet."""
+    return node.release.image(_status_of(node)._driver.controller.image)
+
+
+def replicas_of(node: Node) -> Any:
+    """A broker's `ReplicaManager`."""
+    return _parts_of(node).replicas
+
+
+def metadata_log_of(node: Node) -> Any:
+    """The `PartitionLog` of the metadata."""
+    quorum = quorum_of(node) if node.is_controller else _parts_of(node).quorum
+    return node.release.metadata_log_of(quorum)
+
+
+def image_of(node: Node) -> Any:
+    """A broker's `MetadataImage`."""
+    return node.release.image(_parts_of(node).cache.image)
+
+
+def groups_of(node: Node) -> Any:
+    """A broker's `Coordinators` of groups."""
+    return _parts_of(node).groups
+
+
+def transactions_of(node: Node) -> Any:
+    """A broker's `Coordinators` of transactions."""
+    return _parts_of(node).transactions.coordinators
+
+
+def _parts_of(node: Node) -> Any:
+    """A broker's `Assembly`."""
+    return node.release.parts_of(node.handle)
+
+
+def balancer_of(node: Node) -> Any:
+    """A controller's `Balancer`."""
+    return _status_of(node)._driver.controller.balancer

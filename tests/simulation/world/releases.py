@@ -1,0 +1,156 @@
+"""The code that a simulated node runs: that of this release, or of the one before.
+
+Both run on the same network, disks and clocks. A node keeps its directories when it is started as the other release.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from functools import partial
+from importlib import import_module
+from types import SimpleNamespace
+from typing import Any
+
+from barnabas.broker.process import run_broker
+from barnabas.cli.both_roles import run_both_roles
+from barnabas.controller.process import run_controller
+from barnabas.metadata.delta import MetadataDelta
+from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
+from barnabas.metadata.records import decode_record, encode_record
+from barnabas.raft.voters import VoterSet
+from barnabas.server.failure import NodeFailure
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.format import format_directory
+from tests.simulation.world.disk import Platter, SimulatedDisk
+from tests.support.releases.previous_release import before
+
+_FORMER_NAMES = {
+    "broker.partitions.follower": "broker.partition_follower",
+    "broker.partitions.leader": "broker.partition_leader",
+    "storage.log.partition_log": "storage.log",
+}
+
+
+class Release:
+    """This release, with what a `Node` needs of it."""
+
+    failure: type[Exception] = NodeFailure
+
+    def __str__(self) -> str:
+        return "this release"
+
+    def module(self, name: str) -> Any:
+        """A module of the package, such as `storage.log.partition_log`."""
+        return import_module(f"barnabas.{name}")
+
+    def disk(self, platter: Platter, directory: str) -> SimulatedDisk:
+        """What a process of this release has of a disk."""
+        return SimulatedDisk(platter, directory)
+
+    def format(self, settings: Settings, voters: VoterSet | None, **how: Any) -> None:
+        """Format a node's directories."""
+        format_directory(settings, initial_controllers=voters, **how)
+
+    def runner(self, settings: Settings) -> Callable[..., Any]:
+        """The main function of a node with these settings."""
+        roles = settings.list("process.roles")
+        if len(roles) > 1:
+            return partial(run_both_roles, settings)
+        return partial(run_broker if "broker" in roles else run_controller, settings)
+
+    def parts_of(self, handle: Any) -> Any:
+        """The parts of a running broker, which has this handle, by the names that `Assembly` has for them."""
+        return handle.ready.__closure__[0].cell_contents
+
+    def metadata_log_of(self, quorum: Any) -> Any:
+        """The `PartitionLog` of a `Quorum`."""
+        return quorum.metadata_log._log
+
+    def image(self, image: Any) -> Any:
+        """A node's `MetadataImage` as this release has it."""
+        return image
+
+
+class PreviousRelease(Release):
+    """The release before. NoHistory if the repository does not have it."""
+
+    def __init__(self) -> None:
+        self.failure = before("server.failure").NodeFailure
+        self._images: dict[int, tuple[Any, Any]] = {}
+        """By the ids of the images of the release before: these, and what this release has for them."""
+
+    def __str__(self) -> str:
+        return "the release before"
+
+    def module(self, name: str) -> Any:
+        return before(_FORMER_NAMES[name])
+
+    def disk(self, platter: Platter, directory: str) -> SimulatedDisk:
+        return SimulatedDisk(platter, directory, before("storage.disk"))
+
+    def format(self, settings: Settings, voters: VoterSet | None, **how: Any) -> None:
+        before("server.format").format_directory(_known(settings), initial_controllers=_renamed(voters), **how)
+
+    def runner(self, settings: Settings) -> Callable[..., Any]:
+        if "broker" in settings.list("process.roles"):
+            return partial(before("broker.process").run_broker, _known(settings))
+        return partial(before("controller.process").run_controller, _known(settings))
+
+    def parts_of(self, handle: Any) -> Any:
+        broker = super().parts_of(handle)
+        return SimpleNamespace(
+            replicas=broker._replicas,
+            quorum=broker._quorum,
+            cache=broker._cache,
+            groups=broker._groups,
+            transactions=broker._transactions,
+        )
+
+    def metadata_log_of(self, quorum: Any) -> Any:
+        return quorum._log._log
+
+    def image(self, image: Any) -> Any:
+        if id(image) not in self._images:
+            values = map(before("metadata.records").encode_record, image.records())
+            self._images[id(image)] = image, _read(image, values)
+        return self._images[id(image)][1]
+
+
+def in_common(image: MetadataImage) -> MetadataImage:
+    """What both releases know of an image."""
+    old = before("metadata.records")
+    values = (encode_record(record) for record in image.records() if record.TYPE in old._LAYOUTS)
+    return _read(image, (old.encode_record(old.decode_record(value)) for value in values))
+
+
+def _read(image: Any, values: Iterable[bytes]) -> MetadataImage:
+    """The image that these records make, at the place of the given one."""
+    delta = MetadataDelta(EMPTY_IMAGE)
+    for value in values:
+        delta.replay(decode_record(value))
+    return delta.apply(image.offset, image.epoch)
+
+
+def _known(settings: Settings) -> Any:
+    """Those settings that the release before knows."""
+    module = before("server.settings")
+    names = module.node_definitions()
+    return module.Settings(
+        module.Given(given.name, given.text, given.place) for given in settings.given.values() if given.name in names
+    )
+
+
+def _renamed(voters: VoterSet | None) -> Any:
+    """The same voters, as the release before has them."""
+    if voters is None:
+        return None
+    module = before("raft.voters")
+    return module.VoterSet(
+        tuple(
+            module.Voter(
+                module.ReplicaKey(voter.id, voter.key.directory_id),
+                tuple(module.Endpoint(each.name, each.host, each.port) for each in voter.endpoints),
+            )
+            for voter in voters.voters
+        )
+    )

@@ -1,0 +1,1 @@
+"""Ways to run the `barnabas` command: against a fake, against a cluster, and on a terminal."""

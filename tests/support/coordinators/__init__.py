@@ -1,0 +1,1 @@
+"""Coordinators of groups and transactions without a broker, and the members that talk to them."""

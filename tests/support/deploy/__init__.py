@@ -1,0 +1,1 @@
+"""The files under deploy/, carried out on one machine."""

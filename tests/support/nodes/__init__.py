@@ -1,0 +1,1 @@
+"""Parts of brokers and controllers without a process, and the logs and metadata that they work on."""

@@ -1,0 +1,1 @@
+"""Schema registries in memory, and schemas to give them."""

@@ -1,0 +1,1 @@
+"""The cores of leaders and followers on a plain event queue."""

@@ -1,0 +1,1 @@
+"""Certificates, a Kerberos server, an issuer of tokens, and the permissions that each API needs."""

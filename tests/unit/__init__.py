@@ -1,0 +1,1 @@
+"""Tests of single parts, without a cluster. The folders mirror those of the source."""

@@ -1,0 +1,135 @@
+"""The load that a broker reports with its heartbeats, and how the controller gathers it."""
+
+from __future__ import annotations
+
+import shutil
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from barnabas.broker.lifecycle.load_reports import LoadReports
+from barnabas.controller.state.broker_loads import BrokerLoads
+from barnabas.protocol import codec
+from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
+from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse
+from tests.support.nodes.broker_harness import BrokerHarness, batch
+
+INTERVAL = 30.0
+
+
+class Clock:
+    def __init__(self) -> None:
+        self.now = 100.0
+
+    def __call__(self) -> float:
+        return self.now
+
+
+def reports_of(broker: BrokerHarness, clock: Clock, most: int = 1000) -> LoadReports:
+    return LoadReports(broker.manager, lambda: broker.logs.online, clock, most)
+
+
+def gathered(loads: BrokerLoads, reports: LoadReports, clock: Clock, broker_id: int = 1) -> int:
+    """Heartbeats until the controller wants nothing more. Returns how many had a part."""
+    parts, start = 0, loads.heard(broker_id, None, clock.now)
+    while start != NOTHING_WANTED:
+        clock.now += 1.0
+        part = reports.part(start)
+        parts += part is not None
+        start = loads.heard(broker_id, part, clock.now)
+    return parts
+
+
+@pytest.mark.parametrize(("most", "parts"), [(1000, 1), (5, 1), (4, 2), (1, 5)])
+def test_a_report_comes_in_parts(broker: BrokerHarness, most: int, parts: int) -> None:
+    broker.create_topic("t", partitions=3)
+    broker.create_topic("u", partitions=2)
+    broker.produce(("t", 1, batch(b"value")))
+    clock, loads = Clock(), BrokerLoads(INTERVAL)
+    assert gathered(loads, reports_of(broker, clock, most), clock) == parts
+    topics = broker.manager.metadata.image.topics
+    sizes = {(topics.by_id[each.topic_id].name, each.index): loads.of(each)[0] for topic in topics for each in topic}
+    assert sizes == {("t", 0): 0, ("t", 1): len(batch(b"value")), ("t", 2): 0, ("u", 0): 0, ("u", 1): 0}
+    assert loads.capacity(1) == sum(directory.disk.space()[0] for directory in broker.logs.online)
+
+
+def test_rates_follow_from_the_growth_of_logs(broker: BrokerHarness) -> None:
+    broker.create_topic("t")
+    broker.produce(("t", 0, batch(b"value")))
+    clock, loads = Clock(), BrokerLoads(INTERVAL)
+    reports = reports_of(broker, clock)
+    gathered(loads, reports, clock)
+    state = broker.manager.metadata.image.topics.partition(*broker.partition().key)
+    assert state is not None
+    assert loads.of(state)[1] == 0
+    for _ in range(10):
+        broker.produce(("t", 0, batch(b"value")))
+    clock.now += INTERVAL
+    gathered(loads, reports, clock)
+    assert loads.of(state) == (11 * len(batch(b"value")), int(10 * len(batch(b"value")) / (INTERVAL + 1)))
+
+
+def test_a_broker_without_partitions_reports_too(broker: BrokerHarness) -> None:
+    clock, loads = Clock(), BrokerLoads(INTERVAL)
+    assert gathered(loads, reports_of(broker, clock), clock) == 1
+    assert loads.missing([1]) == []
+
+
+def test_a_part_that_is_lost_is_asked_for_again(broker: BrokerHarness) -> None:
+    broker.create_topic("t", partitions=5)
+    clock, loads = Clock(), BrokerLoads(INTERVAL)
+    reports = reports_of(broker, clock, 2)
+    reports.part(0)
+    clock.now += 1
+    assert loads.heard(1, None, clock.now) == 0
+    assert loads.heard(1, reports.part(0), clock.now) == 2
+    assert loads.heard(1, None, clock.now) == 0  # the heartbeat with the second part did not arrive
+    assert loads.heard(1, reports.part(4), clock.now) == 0
+    gathered(loads, reports, clock)
+    assert loads.missing([1]) == []
+
+
+def test_brokers_report_rarely_and_again_after_a_registration() -> None:
+    loads, nothing = BrokerLoads(INTERVAL), Heartbeat.LoadPart()
+    assert loads.heard(1, None, 0.0) == 0
+    assert loads.heard(1, nothing, 1.0) == NOTHING_WANTED
+    assert [loads.heard(1, None, now) for now in (2.0, 30.9, 31.0)] == [NOTHING_WANTED, NOTHING_WANTED, 0]
+    assert loads.missing([1, 2]) == [2]
+    loads.forget(1)
+    assert loads.missing([1]) == [1]
+    assert loads.heard(1, None, 32.0) == 0
+
+
+def test_a_directory_that_does_not_answer_counts_nothing(broker: BrokerHarness, tmp_path: Path) -> None:
+    shutil.rmtree(tmp_path / "data")
+    clock, loads = Clock(), BrokerLoads(INTERVAL)
+    gathered(loads, reports_of(broker, clock), clock)
+    assert loads.capacity(1) == 0
+
+
+def test_older_nodes_skip_what_is_added() -> None:
+    topic = Heartbeat.TopicLoad(topic_id=bytes(16), partitions=[Heartbeat.PartitionLoad(size=5, rate=6)])
+    heartbeat = Heartbeat(broker_id=1, load=Heartbeat.LoadPart(total=1, capacity=7, topics=[topic]))
+    answer = HeartbeatAnswer(load_from=1000)
+    for version in range(2):
+        data = codec.encode(heartbeat, version)
+        assert codec.decode(BrokerHeartbeatRequest, version, data) == (BrokerHeartbeatRequest(broker_id=1), len(data))
+        assert codec.decode(Heartbeat, version, data)[0] == heartbeat
+        assert codec.encode(Heartbeat(broker_id=1), version) == codec.encode(
+            BrokerHeartbeatRequest(broker_id=1), version
+        )
+        data = codec.encode(answer, version)
+        assert codec.decode(BrokerHeartbeatResponse, version, data) == (BrokerHeartbeatResponse(), len(data))
+        assert codec.decode(HeartbeatAnswer, version, data)[0] == answer
+
+
+def test_a_partition_weighs_as_much_when_it_has_left_the_broker_that_reported_it(broker: BrokerHarness) -> None:
+    broker.create_topic("t")
+    broker.produce(("t", 0, batch(b"value")))
+    clock, loads = Clock(), BrokerLoads(INTERVAL)
+    gathered(loads, reports_of(broker, clock), clock)
+    state = broker.manager.metadata.image.topics.partition(*broker.partition().key)
+    assert state is not None
+    assert loads.of(state)[0] > 0
+    assert loads.of(replace(state, leader=2, replicas=(2, 3), isr=(2, 3))) == loads.of(state)

@@ -1,0 +1,1 @@
+"""Tests of the client's serializers, and of its client for a schema registry."""
