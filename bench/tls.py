@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-from barnabas.cli.secure.certificates import Authority
+from barnabas.local.secure.certificates import Authority
 
 _FILES: Final = "BENCH_TLS_FILES"
 """Names the directory with the certificates, for the processes that make load too."""

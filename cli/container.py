@@ -54,7 +54,7 @@ def _run(arguments: Sequence[str]) -> int:
     file = settings_file(os.environ)
     settings = Settings.load(file, environment=os.environ, with_kafka_variables=True)
     overrides = [*defaults(settings)]
-    from barnabas.cli.node import run_node
+    from barnabas.local.node import run_node
 
     return run_node(None, file, overrides, when_ready=partial(_tell_test_libraries, settings))
 

@@ -6,7 +6,7 @@ typer only to parse their arguments, and then exec this module. The process keep
 
 from __future__ import annotations
 
-from barnabas.cli import early_signals  # before the slow imports
+from barnabas.local import early_signals  # before the slow imports
 
 # isort: split
 
@@ -21,13 +21,13 @@ from barnabas.cli.failures import EXIT_FAILED, EXIT_INTERRUPTED
 from barnabas.cli.terminal.wrapping import say
 
 if TYPE_CHECKING:
-    from barnabas.cli.dev.layout import Layout
-    from barnabas.cli.dev.run import Owner
+    from barnabas.local.layout import Layout
+    from barnabas.local.run import Owner
     from barnabas.server.settings.roles import Role
 
 
 def dev_command(layout: Layout, *, restart: bool, fresh: bool = False, owner: str = "nobody") -> list[str]:
-    """The command line that turns this process into `barnabas dev`. For `owner`, see `barnabas.cli.dev.run`."""
+    """The command line that turns this process into `barnabas dev`. For `owner`, see `barnabas.local.run`."""
     shape = [str(layout.directory), layout.controllers, layout.brokers, layout.base_port, layout.overrides]
     return _command("dev", [*shape, layout.secure, layout.host, layout.schema_registry, restart, fresh, owner])
 
@@ -88,14 +88,19 @@ def _dev(
     import gc
 
     gc.disable()  # imports create no garbage; each node enables the collector again after the fork
-    from barnabas.cli.dev.layout import Layout, LayoutError
-    from barnabas.cli.dev.run import run
-    from barnabas.cli.dev.supervisor import NodeDidNotStart
+    from barnabas.local.layout import Layout, LayoutError
+    from barnabas.local.run import run
+    from barnabas.local.supervisor import NodeDidNotStart
 
+    screen = None
+    if sys.stdout.isatty():
+        from barnabas.cli.dev.screen import LiveScreen
+
+        screen = LiveScreen()
     try:
         shape = (controllers, brokers, base_port, tuple(overrides), secure, host, schema_registry)
         layout = Layout(Path(directory), *shape)
-        run(layout, restart=restart, fresh=fresh, owner=owner)
+        run(layout, restart=restart, fresh=fresh, owner=owner, screen=screen)
     except (LayoutError, NodeDidNotStart) as error:
         say(f"barnabas dev: {error}", err=True)
         return EXIT_FAILED
@@ -106,7 +111,7 @@ def _node(role: str | None, config: str | None, overrides: Sequence[str]) -> int
     import gc
 
     gc.disable()  # as above; the node enables it
-    from barnabas.cli.node import run_node
+    from barnabas.local.node import run_node
 
     return run_node(cast("Role | None", role), None if config is None else Path(config), overrides)
 
@@ -115,7 +120,7 @@ def _registry(config: str, overrides: Sequence[str]) -> int:
     import gc
 
     gc.disable()  # as above; `run` enables it
-    from barnabas.cli.registry import run
+    from barnabas.registry.program import run
 
     return run(Path(config), overrides)
 

@@ -6,7 +6,8 @@ client that other commands use.
 
 from __future__ import annotations
 
-from barnabas.cli import early_signals, plain_node  # noqa: F401 - before the slow imports
+from barnabas.cli import plain_node  # noqa: F401
+from barnabas.local import early_signals
 
 # isort: split
 

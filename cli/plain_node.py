@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from barnabas.cli import early_signals
+from barnabas.local import early_signals
 
 if TYPE_CHECKING:
     from barnabas.server.settings.roles import Role

@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Unpack, overload
 
 if TYPE_CHECKING:
-    from barnabas.cli.secure.access import ClientAccess
     from barnabas.client.security import SecuritySettings
+    from barnabas.local.secure.access import ClientAccess
     from barnabas.testing.arguments import Topics
     from barnabas.testing.processes import Cluster
     from barnabas.testing.running import Kafka
@@ -80,7 +80,7 @@ def _embedded(
 ) -> Iterator[str | ClientAccess]:
     with ExitStack() as stack:
         with _no_collection():
-            from barnabas.testing import in_thread
+            from barnabas.local import in_thread
 
             nodes = in_thread.embedded(directory=directory, port=port, overrides=overrides, secure=secure)
             running = stack.enter_context(nodes)
@@ -137,8 +137,8 @@ def schema_registry(
     Raises:
         ClusterError: the registry did not start. The text says why.
     """
+    from barnabas.local.services import in_thread as registry
     from barnabas.registry.settings import RegistrySettings
-    from barnabas.testing import registry
 
     settings = RegistrySettings(bootstrap, f"127.0.0.1:{port}", level=compatibility)
     return registry.schema_registry(settings, security)

@@ -6,14 +6,14 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
-from barnabas.cli.dev.orders import OrderRefused, StillInUse, order
-from barnabas.cli.dev.probe import probe_status
 from barnabas.client.blocking import Admin, Consumer
+from barnabas.local.orders import OrderRefused, StillInUse, order
+from barnabas.local.probe import probe_status
 from barnabas.server.requests.injected_failures import FIXTURE_CLIENT_ID
 from barnabas.testing.errors import ClusterError
 
 if TYPE_CHECKING:
-    from barnabas.cli.secure.access import ClientAccess
+    from barnabas.local.secure.access import ClientAccess
     from barnabas.testing.processes import Cluster
 
 POLL_SECONDS: Final = 0.01

@@ -260,7 +260,7 @@ class WrappedContainer:
 
     def start(self) -> None:
         """Start the broker, unless it runs."""
-        from barnabas.testing.in_thread import embedded
+        from barnabas.local.in_thread import embedded
 
         if self.status == "running":
             return

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-
-class ClusterError(Exception):
-    """The cluster did not complete an operation in time. The message says which node failed, and why."""
+from barnabas.local.errors import ClusterError as ClusterError
 
 
 class NotRestored(ClusterError):

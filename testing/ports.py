@@ -13,7 +13,7 @@ import random
 import socket
 from collections.abc import Iterator
 
-from barnabas.cli.dev.layout import CONTROLLER_OFFSET, HOST, HOST_OFFSET, HTTP_OFFSET, REGISTRY_OFFSET
+from barnabas.local.layout import CONTROLLER_OFFSET, HOST, HOST_OFFSET, HTTP_OFFSET, REGISTRY_OFFSET
 from barnabas.testing.errors import ClusterError
 
 # Below the ports that systems hand out to outgoing connections, so that none of ours is taken meanwhile.

@@ -13,16 +13,16 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from barnabas.cli.dev import control
-from barnabas.cli.dev.layout import Layout
-from barnabas.cli.dev.probe import probe_ready, probe_status, probe_statuses
 from barnabas.cli.lean import dev_command
+from barnabas.local import control
+from barnabas.local.layout import Layout
+from barnabas.local.probe import probe_ready, probe_status, probe_statuses
 from barnabas.testing.errors import ClusterError as ClusterError
 from barnabas.testing.ports import claimed
 from barnabas.testing.ports import free_base_port as free_base_port
 
 if TYPE_CHECKING:
-    from barnabas.cli.secure.access import ClientAccess
+    from barnabas.local.secure.access import ClientAccess
 
 POLL_SECONDS = 0.02
 STOP_SECONDS = 60.0
@@ -213,7 +213,7 @@ def start_cluster(
 
 
 def _access(layout: Layout) -> ClientAccess:
-    from barnabas.cli.secure.local import access_in  # imports all of cryptography
+    from barnabas.local.secure.files import access_in  # imports all of cryptography
 
     return access_in(layout.security_directory, layout.bootstrap)
 

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from importlib.machinery import ModuleSpec
     from types import ModuleType
 
-    from barnabas.cli.secure.access import ClientAccess
+    from barnabas.local.secure.access import ClientAccess
     from barnabas.testing.processes import Cluster
     from barnabas.testing.running import Kafka
     from barnabas.testing.shared import SharedClusters

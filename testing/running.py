@@ -10,13 +10,13 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from barnabas.cli.dev.leaders import move_coordinator, move_leader
-from barnabas.cli.dev.orders import OrderRefused
 from barnabas.client.admin import TOPIC, NewTopic
 from barnabas.client.arguments import nouns, rules
 from barnabas.client.deserializer import RecordDeserializer
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord
+from barnabas.local.leaders import move_coordinator, move_leader
+from barnabas.local.orders import OrderRefused
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.index import APIS
 from barnabas.testing import isolation, schema_registry
@@ -27,8 +27,8 @@ from barnabas.testing.isolation import successes
 from barnabas.testing.lag import count_records, partitions_of, unread_starts
 
 if TYPE_CHECKING:
-    from barnabas.cli.secure.access import ClientAccess
     from barnabas.client import Admin as AsyncAdmin
+    from barnabas.local.secure.access import ClientAccess
     from barnabas.testing.processes import Cluster
 
 CONTROLS: Final = {"barnabas.test.controls": "true", "http.listener": "127.0.0.1:0"}
@@ -362,7 +362,7 @@ def running_kafka(
     """See `barnabas.testing.kafka`."""
     with ExitStack() as stack:
         if brokers == 1:
-            from barnabas.testing.in_thread import embedded
+            from barnabas.local.in_thread import embedded
 
             settings = {**CONTROLS, **overrides}
             nodes = stack.enter_context(embedded(directory=directory, port=0, overrides=settings, secure=secure))

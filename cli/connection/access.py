@@ -247,12 +247,13 @@ def _resolved(path: Path, values: Mapping[str, str]) -> Mapping[str, str]:
 def _security(path: Path, values: Mapping[str, str]) -> SecuritySettings | None:
     if not any(name.startswith(_SECURITY) for name in values):
         return None
-    from barnabas.cli.connection.security_properties import security_settings
+    from barnabas.client.errors import ConfigurationError
+    from barnabas.client.properties.security import security_settings
     from barnabas.server.settings.provided_values import hidden
 
     try:
         return security_settings(path, values)
-    except UsageError as error:
+    except ConfigurationError as error:
         raise UsageError(hidden(str(error))) from None
 
 

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import fcntl
 import json
-import os
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from barnabas.cli.failures import UsageError
+from barnabas.local.discovery import is_running, running_below
 
 _DIRECTORIES: Final = (Path(".barnabas"), Path())
 """The default of `dev --dir`, and the current directory itself."""
@@ -28,7 +27,7 @@ def find_local_cluster(default_bootstrap: str) -> LocalCluster | None:
 
     If several run in subdirectories, only the one at the default address is an obvious choice.
     """
-    if (directory := next(filter(_is_running, _DIRECTORIES), None)) is not None:
+    if (directory := next(filter(is_running, _DIRECTORIES), None)) is not None:
         return _read(directory)
     found = {directory: _read(directory) for directory in running_below()}
     usual = [cluster for cluster in found.values() if default_bootstrap in cluster.bootstrap.split(",")]
@@ -36,21 +35,6 @@ def find_local_cluster(default_bootstrap: str) -> LocalCluster | None:
         listed = " and in ".join(f"{directory} ({cluster.bootstrap})" for directory, cluster in found.items())
         raise UsageError(f"`barnabas dev` runs in {listed}; choose one with --bootstrap")
     return next(iter(usual or found.values()), None)
-
-
-def running_below() -> list[Path]:
-    """The subdirectories in which this user runs a cluster. In a place like /tmp, other users have some too."""
-    try:
-        with os.scandir() as entries:
-            running = [Path(entry.name) for entry in entries if entry.is_dir() and _is_running(Path(entry.name))]
-        return sorted(directory for directory in running if directory.lstat().st_uid == os.geteuid())
-    except (FileNotFoundError, PermissionError):
-        return []
-
-
-def other_directories(asked: Path) -> str:
-    """The end of a message which says that no cluster runs in `asked`."""
-    return "".join(f"; one runs with --dir {directory}" for directory in running_below() if directory != asked)
 
 
 def _read(directory: Path) -> LocalCluster:
@@ -63,20 +47,3 @@ def _read(directory: Path) -> LocalCluster:
         raise UsageError(f"`barnabas dev` is still starting in {directory}; try again when it is ready") from None
     except (OSError, ValueError, KeyError, AttributeError) as error:
         raise UsageError(f"{file} cannot be read ({error}); name the cluster with --bootstrap") from None
-
-
-def _is_running(directory: Path) -> bool:
-    """`barnabas dev` and its nodes hold this lock until the last of them has exited."""
-    try:
-        with open(directory / ".dev.lock", "rb", opener=_open_at_once) as lock:
-            fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return True
-    except OSError:
-        return False
-    return False
-
-
-def _open_at_once(path: str, flags: int) -> int:
-    """A pipe with the lock's name must not stall the command."""
-    return os.open(path, flags | os.O_NONBLOCK)

@@ -1,15 +1,12 @@
-"""A cluster that keeps running after the command that started it exits, and how to find its nodes."""
+"""A cluster that keeps running after the command that started it exits."""
 
 from __future__ import annotations
 
-import json
 import subprocess
 import time
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
-from barnabas.cli.connection.local_cluster import other_directories
-from barnabas.cli.dev.control import ControlError
 from barnabas.cli.terminal.wrapping import say
 
 _LOOK_SECONDS: Final = 0.02
@@ -35,18 +32,3 @@ def run_on(command: list[str], log: Path) -> int:
         time.sleep(_LOOK_SECONDS)
     say(log.read_text(encoding="utf-8")[shown:].strip(), err=code is not None)
     return code or 0
-
-
-def cluster_of(directory: Path) -> dict[str, Any]:
-    """The directory's `cluster.json`. ControlError if there is none."""
-    try:
-        cluster: dict[str, Any] = json.loads((directory / "cluster.json").read_text(encoding="utf-8"))
-    except FileNotFoundError:
-        raise ControlError(f"no `barnabas dev` has run on {directory}{other_directories(directory)}") from None
-    return cluster
-
-
-def nodes_of(directory: Path) -> list[dict[str, Any]]:
-    """The nodes in the directory's `cluster.json`. ControlError if there is none."""
-    nodes: list[dict[str, Any]] = cluster_of(directory)["nodes"]
-    return nodes

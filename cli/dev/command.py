@@ -12,14 +12,15 @@ import typer
 
 from barnabas.cli import lean
 from barnabas.cli.arguments.aliases import Verb
-from barnabas.cli.connection.local_cluster import other_directories
-from barnabas.cli.dev import control
-from barnabas.cli.dev.background import cluster_of, nodes_of, run_on
-from barnabas.cli.dev.layout import DEFAULT_NAME, SECURITY_FOLDER, Layout, LayoutError
-from barnabas.cli.dev.orders import OrderRefused, order
-from barnabas.cli.dev.probe import probe_statuses
-from barnabas.cli.secure.protection import PASSWORD_FILE
+from barnabas.cli.dev.background import run_on
 from barnabas.cli.terminal.wrapping import say
+from barnabas.local import control
+from barnabas.local.control import cluster_of, nodes_of
+from barnabas.local.discovery import other_directories
+from barnabas.local.layout import DEFAULT_NAME, SECURITY_FOLDER, Layout, LayoutError
+from barnabas.local.orders import OrderRefused, order
+from barnabas.local.probe import probe_statuses
+from barnabas.local.secure.protection import PASSWORD_FILE
 
 if TYPE_CHECKING:
     from barnabas.client import Admin as AsyncAdmin
@@ -79,7 +80,7 @@ def dev(
         raise typer.Exit(1) from None
     command = lean.dev_command(layout, restart=restart, fresh=fresh)
     if detach:
-        from barnabas.cli.dev.run import make_directory
+        from barnabas.local.run import make_directory
 
         make_directory(layout.directory)
         raise typer.Exit(run_on(command, layout.directory / "dev.log"))
@@ -173,7 +174,7 @@ def move_leader(
     directory: Directory = DEFAULT_DIRECTORY,
 ) -> None:
     """Move a partition's leadership to another broker."""
-    from barnabas.cli.dev import leaders
+    from barnabas.local import leaders
 
     topic, colon, number = topic.partition(":")
     if colon:
@@ -190,7 +191,7 @@ def move_coordinator(
     directory: Directory = DEFAULT_DIRECTORY,
 ) -> None:
     """Move a group to another coordinator."""
-    from barnabas.cli.dev import leaders
+    from barnabas.local import leaders
 
     _move(directory, "move-coordinator", lambda admin: leaders.move_coordinator(admin, group, to))
 
@@ -202,7 +203,7 @@ def _move(directory: Path, action: str, ask: Callable[[AsyncAdmin], Awaitable[in
         cluster = cluster_of(directory)
         settings: Mapping[str, Any] = {}
         if cluster["secure"]:
-            from barnabas.cli.secure.local import access_in  # imports all of cryptography
+            from barnabas.local.secure.files import access_in  # imports all of cryptography
 
             settings = access_in(directory / SECURITY_FOLDER, cluster["bootstrap"]).barnabas
         with Admin(cluster["bootstrap"], **settings) as admin:

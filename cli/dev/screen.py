@@ -1,21 +1,20 @@
-"""The screen of `barnabas dev`: a live table on a terminal, plain lines elsewhere."""
+"""The screen of `barnabas dev` on a terminal: a live table of the nodes."""
 
 from __future__ import annotations
 
 import contextlib
-import sys
 import time
 from collections.abc import Collection, Iterator
-from typing import TYPE_CHECKING, Final, TextIO
+from typing import Final, TextIO
 
-from barnabas.cli.dev.processes import Node
-from barnabas.cli.dev.supervisor import Supervisor
+from rich.live import Live
+from rich.table import Table
+
+from barnabas.cli.terminal.narrow_tables import Narrowing
 from barnabas.cli.terminal.wrapping import fold
-
-if TYPE_CHECKING:
-    from rich.live import Live
-
-    from barnabas.cli.terminal.narrow_tables import Narrowing
+from barnabas.local.processes import Node
+from barnabas.local.screen import Screen
+from barnabas.local.supervisor import Supervisor
 
 OBSERVE_SECONDS: Final = 1.0
 STYLES: Final = {"ready": "green", "died": "bold red", "paused": "yellow", "not ready": "yellow"}
@@ -29,45 +28,31 @@ FIELDS: Final = {
 }
 
 
-class Screen:
-    """If standard output is a terminal, polls the nodes' state once a second and draws it when it changes."""
+class LiveScreen(Screen):
+    """Polls the nodes' state once a second, and draws it when it changes."""
 
     def __init__(self) -> None:
-        self._live: Live | None = None
+        # The streams are left alone: the nodes inherit them.
+        self._live: Final = Live(auto_refresh=False, redirect_stdout=False, redirect_stderr=False)
         self._observe_at = 0.0
         self._drawn: list[list[str]] = []
 
     @contextlib.contextmanager
     def opened(self) -> Iterator[None]:
         """Draw during the `with` block. The last table stays on the screen."""
-        if not sys.stdout.isatty():
-            yield
-            return
-        from rich.live import Live
-
-        # The streams are left alone: the nodes inherit them.
-        with Live(auto_refresh=False, redirect_stdout=False, redirect_stderr=False) as self._live:
+        with self._live:
             self._observe_at = time.monotonic() + OBSERVE_SECONDS
             yield
 
     def report(self, text: str, stream: TextIO | None = None) -> None:
-        """Print lines, above the table if there is one. A full disk or a closed pipe is ignored."""
+        """Print lines above the table. A full disk or a closed pipe is ignored."""
+        console = self._live.console
         with contextlib.suppress(OSError):
-            if self._live is not None:
-                console = self._live.console
-                for part in (part for line in text.split("\n") for part in fold(line, console.width)):
-                    console.print(part, highlight=False, markup=False, emoji=False, soft_wrap=True)
-            else:
-                print(text, file=stream, flush=True)
-
-    def explain(self, line: str) -> None:
-        """Like `report`, for a line that programs do not expect on standard output."""
-        self.report(line, sys.stderr)
+            for part in (part for line in text.split("\n") for part in fold(line, console.width)):
+                console.print(part, highlight=False, markup=False, emoji=False, soft_wrap=True)
 
     def refresh(self, supervisor: Supervisor) -> float | None:
-        """Redraw if something changed. Returns the seconds until the next change is possible, or None for never."""
-        if self._live is None:
-            return None
+        """Redraw if something changed. Returns the seconds until the next change is possible."""
         now = time.monotonic()
         if now >= self._observe_at:
             supervisor.observe()
@@ -87,10 +72,6 @@ def _row(node: Node) -> list[str]:
 
 
 def _table(nodes: Collection[Node], rows: list[list[str]]) -> Narrowing:
-    from rich.table import Table
-
-    from barnabas.cli.terminal.narrow_tables import Narrowing
-
     table = Table(box=None, padding=(0, 1, 0, 0), caption=_caption(nodes), caption_justify="left")
     for name in TEXTS:
         table.add_column(name, no_wrap=True)

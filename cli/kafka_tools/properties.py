@@ -106,7 +106,7 @@ def client_of(
             raise UsageError(f"the property {name} is not supported; these are: {', '.join(known)}")
     access = access_of(found)
     if security := {name: text for name, text in given.items() if name.startswith(_SECURITY)}:
-        from barnabas.cli.connection.security_properties import security_settings
+        from barnabas.client.properties.security import security_settings
 
         access = replace(access, security=access.security | security_settings(Path("--command-property"), security))
     return access, settings

@@ -13,16 +13,15 @@ from typing import Any, Final, TypeVar
 import trio
 
 from barnabas.cli.connection.access import Access, read_client_properties
-from barnabas.cli.connection.security_properties import security_settings
 from barnabas.cli.connection.session import in_trio
-from barnabas.cli.dev.background import cluster_of
-from barnabas.cli.dev.control import ControlError
-from barnabas.cli.dev.layout import DEFAULT_NAME, SECURITY_FOLDER
 from barnabas.cli.schema.options import DEFAULT_URL
 from barnabas.cli.schema.options import Registry as Registry
-from barnabas.cli.secure.access import CLIENT_FILE
 from barnabas.cli.terminal.wrapping import say
+from barnabas.client.properties.security import security_settings
 from barnabas.client.schemas.rest import SchemaRegistry
+from barnabas.local.control import ControlError, cluster_of
+from barnabas.local.layout import DEFAULT_NAME, SECURITY_FOLDER
+from barnabas.local.secure.access import CLIENT_FILE
 
 T = TypeVar("T")
 _URL: Final = "schema.registry.url"

@@ -1,1 +1,1 @@
-"""`barnabas secure`, and the certificates and users of encrypted clusters on this machine."""
+"""`barnabas secure`: the files of an encrypted cluster on several hosts. `local.secure` makes the certificates."""

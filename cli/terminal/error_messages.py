@@ -19,6 +19,7 @@ from barnabas.client.errors import (
     TimedOut,
 )
 from barnabas.client.network.connection import ConnectionLost
+from barnabas.local.errors import CertificateError
 from barnabas.protocol.errors import ErrorCode
 
 # Advice for errors whose own text gives no advice.
@@ -87,7 +88,7 @@ def explain(error: BaseException) -> Failure | None:
             return Failure(f"{text}; {advice}", EXIT_FAILED)
         case BrokerError():
             return _with_advice(error, error.code)
-        case ClientError():
+        case ClientError() | CertificateError():
             return Failure(str(error), EXIT_FAILED)
         case KeyboardInterrupt():
             return Failure("", EXIT_INTERRUPTED)

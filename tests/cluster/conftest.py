@@ -6,8 +6,8 @@ from collections.abc import Generator, Iterator
 
 import pytest
 
-from barnabas.cli.dev.layout import Layout
 from barnabas.cli.lean import dev_command
+from barnabas.local.layout import Layout
 from barnabas.testing import cluster, processes
 from barnabas.testing.processes import Cluster
 from tests.support.clusters.forked import Process

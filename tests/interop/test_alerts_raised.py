@@ -18,7 +18,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from barnabas.cli.dev.probe import probe_ready
+from barnabas.local.probe import probe_ready
 from barnabas.protocol.messages.join_group import JoinGroupResponse
 from barnabas.protocol.messages.list_groups import ListGroupsRequest
 from barnabas.testing import cluster

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.dev.layout import Layout
+from barnabas.local.layout import Layout
 from barnabas.metadata.records import TopicRecord, encode_record
 from barnabas.raft.checkpoint import checkpoint_name, decode_checkpoint, encode_checkpoint
 from barnabas.raft.log_view import EpochOffset

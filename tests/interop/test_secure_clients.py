@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.secure.access import ClientAccess
 from barnabas.client.authentication.token_endpoint import ALLOWED
 from barnabas.client.blocking import clients
+from barnabas.local.secure.access import ClientAccess
 from barnabas.server.authentication.login import Login
 from barnabas.testing import embedded
 from tests.support.kafka import apache_kafka

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 
-from barnabas.cli.dev.layout import CONTROLLER_OFFSET, HTTP_OFFSET
-from barnabas.cli.dev.probe import probe_ready
+from barnabas.local.layout import CONTROLLER_OFFSET, HTTP_OFFSET
+from barnabas.local.probe import probe_ready
 from tests.support.cli.dev_harness import SECONDS, Dev, is_alive, kill
 from tests.support.waiting import eventually
 from tests.support.workloads.producer import SETTLE_SECONDS, create_topic, read_all

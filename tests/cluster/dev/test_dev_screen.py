@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.dev import control
-from barnabas.cli.dev.layout import Layout
+from barnabas.local import control
+from barnabas.local.layout import Layout
 from barnabas.testing.processes import free_base_port
 from tests.support.cli.dev_harness import COMMAND
 from tests.support.cli.terminal import on_terminal

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.dev.layout import Layout
+from barnabas.local.layout import Layout
 from barnabas.testing.processes import free_base_port
 from tests.support.cli.dev_harness import COMMAND, SECONDS
 

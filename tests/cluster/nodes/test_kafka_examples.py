@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.dev.layout import CONTROLLER_OFFSET
 from barnabas.client.admin_types import CreatedTopic, NewTopic
 from barnabas.client.blocking import Admin, Producer
+from barnabas.local.layout import CONTROLLER_OFFSET
 from barnabas.testing.processes import free_base_port
 from tests.support.cli.command_harness import run_here
 from tests.support.cli.dev_harness import COMMAND, SECONDS, Lines

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.dev.layout import Layout, NodeSpec
 from barnabas.client.blocking import Admin
+from barnabas.local.layout import Layout, NodeSpec
 from barnabas.testing.processes import free_base_port
 from tests.support.cli.command_harness import run_here
 from tests.support.cli.dev_harness import node

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 import trustme
 
-from barnabas.cli.secure.local import access_in
+from barnabas.local.secure.files import access_in
 from barnabas.server.settings.properties import read_properties
 from barnabas.testing.ports import free_base_port
 from barnabas.testing.running import Kafka

@@ -10,10 +10,10 @@ import aiokafka
 import kafka
 import pytest
 
-from barnabas.cli.connection.security_properties import security_settings
 from barnabas.client.authentication.sasl import SaslError
 from barnabas.client.blocking import clients
 from barnabas.client.errors import AuthenticationFailed
+from barnabas.client.properties.security import security_settings
 from barnabas.client.security import SecuritySettings, security_of
 from barnabas.server.authentication.login import Logins
 from barnabas.server.authentication.sasl import LoginRefused

@@ -13,11 +13,11 @@ import kafka
 import pytest
 import trio
 
-from barnabas.cli.secure.access import ClientAccess
 from barnabas.client.admin.delegation_tokens import DelegationToken
 from barnabas.client.blocking import clients
 from barnabas.client.errors import AuthenticationFailed, BrokerError, ClientError
 from barnabas.client.security import SecuritySettings
+from barnabas.local.secure.access import ClientAccess
 from barnabas.net.addresses import parse_host_port
 from barnabas.operations.doctor.security import ask_certificate_end
 from barnabas.testing import cluster, embedded

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.cli.dev.orders import OrderRefused, order
+from barnabas.local.orders import OrderRefused, order
 from barnabas.testing import kafka
 
 

@@ -13,8 +13,8 @@ import pytest
 from confluent_kafka import Producer as ConfluentProducer
 
 from barnabas.client import Admin, Consumer, Producer
+from barnabas.local.in_thread import EmbeddedError
 from barnabas.testing import embedded
-from barnabas.testing.in_thread import EmbeddedError
 from tests.support.workloads.producer import SETTLE_SECONDS, create_topic, read_all
 
 

@@ -11,7 +11,7 @@ from aiokafka.errors import KafkaError as AiokafkaError
 from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka import TopicPartition as RdkafkaPartition
 
-from barnabas.cli.secure.access import ClientAccess
+from barnabas.local.secure.access import ClientAccess
 from tests.interop.clients.client import Client, Refused
 from tests.support.waiting import SECONDS
 

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from barnabas.cli.secure.access import ClientAccess
 from barnabas.client.authentication.token_endpoint import ALLOWED
+from barnabas.local.secure.access import ClientAccess
 from barnabas.testing import embedded
 from tests.interop.clients import builds
 from tests.interop.clients.client import Record, Refused, running

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.secure.access import MECHANISM, ClientAccess
 from barnabas.client import Acl, AclFilter, AclOperation, AclResource, NewTopic
 from barnabas.client.blocking import Admin
 from barnabas.client.offsets import ListedOffset
+from barnabas.local.secure.access import MECHANISM, ClientAccess
 from barnabas.protocol.errors import ErrorCode
 from barnabas.testing import embedded
 from tests.interop.clients import builds

@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 from confluent_kafka import KafkaError, Producer
 
-from barnabas.cli.secure.access import ClientAccess
 from barnabas.client.authentication.token_endpoint import ALLOWED
+from barnabas.local.secure.access import ClientAccess
 from barnabas.testing import embedded
 from tests.interop.clients import builds
 from tests.interop.clients.client import Refused, running

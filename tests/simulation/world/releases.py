@@ -12,8 +12,8 @@ from types import SimpleNamespace
 from typing import Any
 
 from barnabas.broker.process import run_broker
-from barnabas.cli.both_roles import run_both_roles
 from barnabas.controller.process import run_controller
+from barnabas.local.both_roles import run_both_roles
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.records import decode_record, encode_record

@@ -15,9 +15,9 @@ from pathlib import Path
 from types import TracebackType
 from typing import IO, Any
 
-from barnabas.cli.dev import control
-from barnabas.cli.dev.layout import NodeSpec
-from barnabas.cli.dev.probe import probe_ready
+from barnabas.local import control
+from barnabas.local.layout import NodeSpec
+from barnabas.local.probe import probe_ready
 from barnabas.testing.processes import free_base_port
 from tests.support.cli.command_harness import run_here
 from tests.support.clusters.forked import Process

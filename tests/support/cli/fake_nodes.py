@@ -12,9 +12,9 @@ import signal
 import sys
 from pathlib import Path
 
-from barnabas.cli.dev import supervisor as module
-from barnabas.cli.dev.layout import Layout, NodeSpec
-from barnabas.cli.dev.supervisor import NodeDidNotStart, Supervisor
+from barnabas.local import supervisor as module
+from barnabas.local.layout import Layout, NodeSpec
+from barnabas.local.supervisor import NodeDidNotStart, Supervisor
 
 
 def behave(behaviour: str, spec: NodeSpec, channel: int) -> int:

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import NoReturn
 
 from barnabas.broker.handlers.groups.list_groups import ListGroupsHandler
-from barnabas.cli.node import run_node
 from barnabas.controller import configs
+from barnabas.local.node import run_node
 
 
 def _accept(*_: object) -> None:

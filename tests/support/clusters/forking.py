@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import importlib
+import importlib.util
 import json
 import os
 import pkgutil
@@ -32,9 +33,11 @@ class _Becomes(BaseException):
 def main() -> None:
     gc.disable()  # imports make no garbage; nodes have their collector again
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    for module in ("barnabas.cli.main", "barnabas.cli.dev.run", "cryptography.x509"):
+    is_previous = importlib.util.find_spec("barnabas.local") is None
+    cluster, node = ("cli.dev.run", "cli.node") if is_previous else ("local.run", "local.node")
+    for module in ("barnabas.cli.main", f"barnabas.{cluster}", "cryptography.x509"):
         importlib.import_module(module)
-    importlib.import_module("barnabas.cli.node").preload()
+    importlib.import_module(f"barnabas.{node}").preload()
     _warm_up()
     if "--many" in sys.argv:
         _prepare_everything()

@@ -13,9 +13,9 @@ from typing import Any
 import trio
 
 from barnabas.broker.process import BrokerHandle, run_broker
-from barnabas.cli.both_roles import run_both_roles
 from barnabas.client.network.connection import ClientConnection, ConnectionLost, connect
 from barnabas.controller.process import ControllerHandle, run_controller
+from barnabas.local.both_roles import run_both_roles
 from barnabas.net.transport import TcpNetwork
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage

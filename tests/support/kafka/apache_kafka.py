@@ -23,7 +23,7 @@ from typing import Any
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
 
-from barnabas.cli.dev.layout import Layout, NodeSpec
+from barnabas.local.layout import Layout, NodeSpec
 from barnabas.protocol.types import uuid_text
 from barnabas.testing.processes import free_base_port
 from tests.support.kafka.downloads import alone, fetch

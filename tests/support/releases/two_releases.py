@@ -15,9 +15,9 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final, Literal
 
-from barnabas.cli.dev.layout import Layout, NodeSpec
-from barnabas.cli.dev.probe import probe_ready, probe_status
 from barnabas.cli.lean import node_command
+from barnabas.local.layout import Layout, NodeSpec
+from barnabas.local.probe import probe_ready, probe_status
 from barnabas.testing.ports import claimed
 from tests.support.clusters.forked import Process, forking
 from tests.support.waiting import eventually

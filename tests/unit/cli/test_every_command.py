@@ -91,7 +91,7 @@ def test_no_command_declares_only_a_second_spelling() -> None:
 def test_dev_takes_a_partition_as_the_other_commands_do(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     asked = []
     monkeypatch.setattr("barnabas.cli.dev.command._move", lambda directory, action, ask: asked.append(ask(None)))
-    monkeypatch.setattr("barnabas.cli.dev.leaders.move_leader", lambda admin, *place: place)
+    monkeypatch.setattr("barnabas.local.leaders.move_leader", lambda admin, *place: place)
     for words in (["t:2"], ["t", "2"], ["2", "--topic", "t"]):
         assert run("dev", "move-leader", *words, "--to", "broker-3").code == 0
     assert asked == [("t", 2, 3)] * 3

@@ -4,7 +4,7 @@ import base64
 
 import pytest
 
-from barnabas.cli.registry import _provided
+from barnabas.registry.program import _provided
 from barnabas.registry.rest.login import _known_user, read_users
 from barnabas.registry.settings import read_settings
 

@@ -9,7 +9,7 @@ from importlib.machinery import SourceFileLoader
 from importlib.metadata import entry_points
 from pathlib import Path
 
-import barnabas.cli.dev.layout
+import barnabas.local.layout
 
 SECONDS = 300
 
@@ -73,4 +73,4 @@ def test_its_fixtures(tmp_path: Path) -> None:
 
 
 def test_modules_of_the_product_run_as_they_were_installed() -> None:
-    assert type(barnabas.cli.dev.layout.__loader__) is SourceFileLoader
+    assert type(barnabas.local.layout.__loader__) is SourceFileLoader

@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from barnabas.cli.dev.layout import CONTROLLER_OFFSET, HOST, HOST_OFFSET, HTTP_OFFSET
+from barnabas.local.layout import CONTROLLER_OFFSET, HOST, HOST_OFFSET, HTTP_OFFSET
 from barnabas.testing import ports
 from barnabas.testing.errors import ClusterError
 from barnabas.testing.ports import STEP, claimed

@@ -7,9 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.connection.security_properties import security_settings
-from barnabas.cli.failures import UsageError
 from barnabas.client.errors import ConfigurationError
+from barnabas.client.properties.security import security_settings
 from barnabas.client.security import security_of
 from barnabas.client.tls import ciphers
 from barnabas.registry.settings import node_settings as of_registry
@@ -53,7 +52,7 @@ async def test_no_setting_is_ignored(name):
         for make in (lambda values: listener(BASE | values), link):
             with pytest.raises(SettingsError, match=named):
                 make({prefix + name: wrong})
-    with pytest.raises((UsageError, ConfigurationError)):
+    with pytest.raises(ConfigurationError):
         command({name: wrong})
 
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from barnabas.cli.connection.access import Asked, resolve
-from barnabas.cli.connection.security_properties import security_settings
 from barnabas.cli.failures import UsageError
 from barnabas.client.errors import ConfigurationError
+from barnabas.client.properties.security import security_settings
 from barnabas.client.security import security_of
 from tests.support.cli.command_harness import FakeAdmin, Run
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.dev import delay
-from barnabas.cli.dev.layout import NodeSpec
-from barnabas.cli.dev.processes import Node
+from barnabas.local import delay
+from barnabas.local.layout import NodeSpec
+from barnabas.local.processes import Node
 
 REFUSED = {"event": "refused a node", "user": "User:CN=a", "peer": "h:1", "advice": "add it", "level": "error"}
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.dev.layout import Layout, LayoutError
-from barnabas.cli.dev.run import prepare, run
+from barnabas.local.layout import Layout, LayoutError
+from barnabas.local.run import prepare, run
 
 
 def test_a_start_that_fails_deletes_nothing_that_was_there(tmp_path: Path) -> None:

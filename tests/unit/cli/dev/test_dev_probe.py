@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 
-from barnabas.cli.dev.probe import PROBE_SECONDS, ask, probe_ready, probe_status, probe_statuses
+from barnabas.local.probe import PROBE_SECONDS, ask, probe_ready, probe_status, probe_statuses
 
 OK = b'HTTP/1.1 200 OK\r\nContent-Length: 11\r\n\r\n{"id": 101}'
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.dev import processes
-from barnabas.cli.dev.layout import NodeSpec
+from barnabas.local import processes
+from barnabas.local.layout import NodeSpec
 
 TIMES = 20
 

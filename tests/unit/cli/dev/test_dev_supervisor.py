@@ -13,8 +13,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from barnabas.cli.dev import control
-from barnabas.cli.dev.supervisor import _full_disk
+from barnabas.local import control
+from barnabas.local.supervisor import _full_disk
 from tests.support.cli import fake_nodes
 from tests.support.cli.dev_harness import SECONDS, Lines
 from tests.support.waiting import eventually

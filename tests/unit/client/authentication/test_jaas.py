@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.connection.security_properties import security_settings
-from barnabas.cli.failures import UsageError
 from barnabas.client.authentication.jaas import parse_jaas
 from barnabas.client.authentication.jaas_file import JAAS_FILE
 from barnabas.client.authentication.kafka_opts import system_property
+from barnabas.client.errors import ConfigurationError
+from barnabas.client.properties.security import security_settings
 from barnabas.server.authentication.jaas_settings import find_jaas
 from barnabas.server.listeners.node_connections import network_to
 from barnabas.server.settings.settings import Settings, SettingsError
@@ -90,7 +90,7 @@ def test_a_client_takes_its_section_unless_it_has_a_login(file):
     own = {"sasl.jaas.config": "ScramLoginModule required username=b password=c;"}
     assert security_settings(Path("p"), properties | own)["sasl_username"] == "b"
     assert security_settings(Path("p"), {"security.protocol": "SSL"}) == {"security_protocol": "SSL"}
-    with pytest.raises(UsageError, match="section KafkaClient: it has no Krb5LoginModule"):
+    with pytest.raises(ConfigurationError, match="section KafkaClient: it has no Krb5LoginModule"):
         security_settings(Path("p"), {"security.protocol": "SASL_SSL"})
 
 

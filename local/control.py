@@ -14,8 +14,9 @@ import socket
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
-from barnabas.cli.connection.local_cluster import other_directories
+from barnabas.local.discovery import other_directories
 
 ACTIONS = ("kill", "stop", "start", "pause", "resume")
 """The actions that can be applied to a node."""
@@ -104,3 +105,18 @@ def act(directory: Path, action: str, node: str, timeout: float = 60.0) -> str:
     if "error" in answer:
         raise ControlError(answer["error"])
     return str(answer["done"])
+
+
+def cluster_of(directory: Path) -> dict[str, Any]:
+    """The directory's `cluster.json`. ControlError if there is none."""
+    try:
+        cluster: dict[str, Any] = json.loads((directory / "cluster.json").read_text(encoding="utf-8"))
+    except FileNotFoundError:
+        raise ControlError(f"no `barnabas dev` has run on {directory}{other_directories(directory)}") from None
+    return cluster
+
+
+def nodes_of(directory: Path) -> list[dict[str, Any]]:
+    """The nodes in the directory's `cluster.json`. ControlError if there is none."""
+    nodes: list[dict[str, Any]] = cluster_of(directory)["nodes"]
+    return nodes

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from barnabas.cli.dev.orders import OrderRefused
 from barnabas.client.admin_types import TopicDescription
 from barnabas.client.errors import ClientError
+from barnabas.local.orders import OrderRefused
 
 if TYPE_CHECKING:
     from barnabas.client import Admin

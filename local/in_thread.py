@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from barnabas.broker.process import run_broker
-from barnabas.cli.secure.protection import BROKERS, client_listeners
 from barnabas.controller.process import run_controller
+from barnabas.local.secure.protection import BROKERS, client_listeners
 from barnabas.net.addresses import host_port_text
 from barnabas.net.descriptors import raise_limit
 from barnabas.net.transport import BACKLOG, Listener, Network, TcpNetwork, Transport
@@ -36,8 +36,8 @@ from barnabas.storage.disk.real_disk import RealDisk
 from barnabas.storage.disk.scratch_disk import ScratchDisk
 
 if TYPE_CHECKING:
-    from barnabas.cli.secure.access import ClientAccess
-    from barnabas.cli.secure.local import LocalSecurity
+    from barnabas.local.secure.access import ClientAccess
+    from barnabas.local.secure.files import LocalSecurity
 
 HOST: Final = "127.0.0.1"
 CONTROLLER_ID: Final = 101
@@ -217,7 +217,7 @@ def embedded(
             directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="barnabas-"))
         security = None
         if secure:
-            from barnabas.cli.secure.local import LocalSecurity  # imports all of cryptography
+            from barnabas.local.secure.files import LocalSecurity  # imports all of cryptography
 
             security = LocalSecurity(Path(directory) / "secure")
         nodes = _Nodes(

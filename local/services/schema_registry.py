@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from barnabas.cli.dev.layout import HOST, Layout, write_whole
-from barnabas.cli.secure.protection import NODE_FILE
+from barnabas.local.layout import HOST, Layout, write_whole
+from barnabas.local.secure.protection import NODE_FILE
 
 if TYPE_CHECKING:
-    from barnabas.cli.secure.access import ClientAccess
+    from barnabas.local.secure.access import ClientAccess
 
 _USERS_FILE: Final = "registry.users"
 
@@ -38,7 +38,7 @@ def write_registry_files(layout: Layout, access: ClientAccess | None) -> list[st
 
 def _protection(layout: Layout, access: ClientAccess) -> dict[str, str]:
     """Encrypt client connections, and give the first user access."""
-    from barnabas.cli.secure.certificates import write_secret
+    from barnabas.local.secure.certificates import write_secret
 
     users = layout.security_directory / _USERS_FILE
     write_secret(users, f"{access.username}: {access.password}\n")

@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
-from barnabas.cli.dev.layout import HOST
+from barnabas.local.layout import HOST
 
 PROBE_SECONDS = 0.25
 """For the supervisor, which has other work to do."""

@@ -1,5 +1,5 @@
 """How a process talks to the supervisor that forked it, such as `barnabas dev`. For the channel that they share, see
-`barnabas.cli.dev.processes`.
+`barnabas.local.processes`.
 """
 
 from __future__ import annotations

@@ -7,8 +7,8 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Final
 
-from barnabas.cli.dev.probe import ask
-from barnabas.cli.dev.processes import Node
+from barnabas.local.probe import ask
+from barnabas.local.processes import Node
 
 LOOK_SECONDS: Final = 10.0
 _MOST_BYTES: Final = 1 << 20

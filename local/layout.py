@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from barnabas.cli.secure.protection import AUTHORITY_FILE, client_listeners, local_protection
+from barnabas.local.secure.protection import AUTHORITY_FILE, client_listeners, local_protection
 from barnabas.protocol.types import parse_uuid, uuid_text
 
 Role = Literal["broker", "controller", "registry"]
@@ -210,7 +210,7 @@ class Layout:
             return {}
         settings = {"confluent.schema.registry.url": self.registry_url}
         if self.secure:
-            from barnabas.cli.secure.access import CLIENT_FILE
+            from barnabas.local.secure.access import CLIENT_FILE
 
             login = f"${{file:{self.security_directory / CLIENT_FILE}:basic.auth.user.info}}"
             settings |= {

@@ -11,11 +11,9 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from barnabas.cli.connection.security_properties import security_settings
-from barnabas.cli.failures import UsageError
-from barnabas.cli.supervised import tell_supervisor, watch_supervisor
 from barnabas.client.cluster import Cluster
-from barnabas.client.errors import ClientError
+from barnabas.client.errors import ClientError, ConfigurationError
+from barnabas.client.properties.security import security_settings
 from barnabas.net.transport import TcpNetwork
 from barnabas.registry.process import run_registry
 from barnabas.registry.settings import STORE, RegistrySettings, node_settings, read_settings, security_of_store
@@ -25,6 +23,7 @@ from barnabas.server.process import NodeProcess, report, run_process
 from barnabas.server.settings.config_providers import ConfigProviders
 from barnabas.server.settings.properties import Malformed, read_properties
 from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.supervised import tell_supervisor, watch_supervisor
 from barnabas.server.systemd import keep_systemd_informed
 
 if TYPE_CHECKING:
@@ -33,7 +32,7 @@ if TYPE_CHECKING:
 
 
 def run(config: Path, overrides: Sequence[str], *, channel: int | None = None) -> int:
-    """Run the registry until a signal stops it. Returns the exit code. For `channel`, see `barnabas.cli.supervised`."""
+    """Run the registry until a signal stops it. Returns the exit code. For `channel`, see `server.supervised`."""
     if options := os.environ.get("SCHEMA_REGISTRY_OPTS"):  # Confluent's name for KAFKA_OPTS
         os.environ["KAFKA_OPTS"] = f"{os.environ.get('KAFKA_OPTS', '')} {options}"
     try:
@@ -44,7 +43,7 @@ def run(config: Path, overrides: Sequence[str], *, channel: int | None = None) -
         tls = _tls(own) if settings.encrypts else None
     except SettingsError as error:
         return report(error)
-    except (ValueError, UsageError) as error:
+    except (ValueError, ConfigurationError) as error:
         return report(SettingsError([f"{config}: {line}" for line in str(error).splitlines()]))
     return run_process(partial(_main, settings, security, tls, channel), own, node="registry")
 

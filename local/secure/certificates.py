@@ -7,8 +7,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from barnabas.cli.failures import CommandError
-from barnabas.cli.secure.protection import AUTHORITY_FILE, NODES
+from barnabas.local.errors import CertificateError
+from barnabas.local.secure.protection import AUTHORITY_FILE, NODES
 
 try:
     from cryptography import x509
@@ -16,7 +16,7 @@ try:
     from cryptography.hazmat.primitives.asymmetric import ec
     from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 except ModuleNotFoundError:
-    raise CommandError("certificates are made with another package: pip install cryptography") from None
+    raise CertificateError("certificates are made with another package: pip install cryptography") from None
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -34,19 +34,19 @@ class Authority:
     """The authority in a directory: `authority.pem` is public, and `authority.key` is secret."""
 
     def __init__(self, directory: Path) -> None:
-        """Load the existing authority. Raises CommandError if there is none."""
+        """Load the existing authority. Raises CertificateError if there is none."""
         self.file: Final = directory / AUTHORITY_FILE
         try:
             self.certificate: Final = x509.load_pem_x509_certificate(self.file.read_bytes())
             key = serialization.load_pem_private_key((directory / _KEY_FILE).read_bytes(), None)
         except OSError as error:
-            raise CommandError(
+            raise CertificateError(
                 f"{error.filename}: {error.strerror}; `barnabas secure init` makes an authority"
             ) from None
         except ValueError as error:
-            raise CommandError(f"the authority in {directory} cannot be used: {error}") from None
+            raise CertificateError(f"the authority in {directory} cannot be used: {error}") from None
         if not isinstance(key, ec.EllipticCurvePrivateKey):
-            raise CommandError(f"{directory / _KEY_FILE} is not a key made by `barnabas secure init`")
+            raise CertificateError(f"{directory / _KEY_FILE} is not a key made by `barnabas secure init`")
         self._key: Final = key
 
     @classmethod

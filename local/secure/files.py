@@ -10,9 +10,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from barnabas.cli.secure.access import CLIENT_FILE, ClientAccess
-from barnabas.cli.secure.certificates import Authority, write_secret
-from barnabas.cli.secure.protection import AUTHORITY_FILE, FIRST_USER, NODE_FILE, PASSWORD_FILE, local_protection
+from barnabas.local.secure.access import CLIENT_FILE, ClientAccess
+from barnabas.local.secure.certificates import Authority, write_secret
+from barnabas.local.secure.protection import AUTHORITY_FILE, FIRST_USER, NODE_FILE, PASSWORD_FILE, local_protection
 from barnabas.metadata.records import MetadataRecord
 from barnabas.metadata.users import LEAST_ITERATIONS, SALT_BYTES, SCRAM_MECHANISMS, credential_of, salted
 

@@ -14,8 +14,8 @@ import time
 from collections.abc import Iterator
 from typing import IO
 
-from barnabas.cli.dev import control
-from barnabas.cli.dev.layout import Layout, LayoutError
+from barnabas.local import control
+from barnabas.local.layout import Layout, LayoutError
 
 PATIENCE_SECONDS = 30.0
 """Nodes whose supervisor was killed stop by themselves, within `barnabas.shutdown.timeout.ms`."""

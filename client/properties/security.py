@@ -11,12 +11,12 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final, cast
 
-from barnabas.cli.connection.librdkafka_properties import with_java_names
-from barnabas.cli.failures import UsageError
 from barnabas.client.authentication.jaas import parse_jaas
 from barnabas.client.authentication.jaas_file import jaas_section, module_of
 from barnabas.client.authentication.kerberos_login import KerberosLogin
 from barnabas.client.authentication.sasl import extensions_in
+from barnabas.client.errors import ConfigurationError
+from barnabas.client.properties.librdkafka import with_java_names
 from barnabas.client.security import SecuritySettings
 from barnabas.client.tls.properties import NAMES, context_of_properties, tls_settings
 
@@ -41,19 +41,19 @@ def security_settings(path: Path, properties: Mapping[str, str]) -> SecuritySett
         properties = with_java_names(properties)
         settings.update(_tls(properties))
     except ValueError as error:
-        raise UsageError(f"{path}: {error}") from None
+        raise ConfigurationError(f"{path}: {error}") from None
     for name, value in properties.items():
         if not name.startswith(PREFIXES) or name in NAMES or name.startswith(_OF_RENEWALS):
             continue
         take = _TAKE.get(name)
         if take is None:
-            raise UsageError(
+            raise ConfigurationError(
                 f"{path}: {name} is not a setting that this client supports; it supports {', '.join((*_TAKE, *NAMES))}"
             )
         try:
             take(settings, value)
         except ValueError as error:
-            raise UsageError(f"{path}: {name}: {error}") from None
+            raise ConfigurationError(f"{path}: {name}: {error}") from None
     if settings.get("security_protocol", "").startswith("SASL"):
         mechanism = settings.setdefault("sasl_mechanism", "GSSAPI")
         if "sasl.jaas.config" not in properties and "sasl_username" not in settings:
@@ -74,7 +74,7 @@ def _login_of_file(settings: SecuritySettings, mechanism: str) -> None:
         section = jaas_section("KafkaClient")
         options = None if section is None else section.options(mechanism)
     except ValueError as error:
-        raise UsageError(str(error)) from None
+        raise ConfigurationError(str(error)) from None
     if section is None:
         return
     try:
@@ -82,7 +82,7 @@ def _login_of_file(settings: SecuritySettings, mechanism: str) -> None:
             raise ValueError(f"it has no {module_of(mechanism)} for sasl.mechanism={mechanism}")
         _login(settings, module_of(mechanism), options)
     except ValueError as error:
-        raise UsageError(f"{section.place}: {error}") from None
+        raise ConfigurationError(f"{section.place}: {error}") from None
 
 
 def _protocol(settings: SecuritySettings, value: str) -> None:

@@ -18,11 +18,11 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from barnabas.cli.dev import control
-from barnabas.cli.dev.layout import Layout
-from barnabas.cli.dev.ownership import hold
-from barnabas.cli.dev.probe import probe_statuses
-from barnabas.cli.dev.processes import SIGNALS, Node, NodeMain, fork
+from barnabas.local import control
+from barnabas.local.layout import Layout
+from barnabas.local.ownership import hold
+from barnabas.local.probe import probe_statuses
+from barnabas.local.processes import SIGNALS, Node, NodeMain, fork
 
 # Ctrl-C stops everything within 5 s. Brokers get the first part of that time, controllers the second, SIGKILL the rest.
 BROKER_STOP_SECONDS = 2.5

@@ -11,13 +11,13 @@ import trio
 
 from barnabas.client.cluster import Cluster
 from barnabas.client.security import SecuritySettings
+from barnabas.local.errors import ClusterError
 from barnabas.net.transport import TcpNetwork
 from barnabas.registry.process import run_registry
 from barnabas.registry.settings import RegistrySettings
 from barnabas.server.failure import cause_of
 from barnabas.server.logging import set_up_embedded
 from barnabas.server.requests.injected_failures import FIXTURE_CLIENT_ID
-from barnabas.testing.errors import ClusterError
 
 _START_SECONDS: Final = 120.0
 _STOP_SECONDS: Final = 60.0

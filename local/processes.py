@@ -18,8 +18,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
 
-from barnabas.cli import early_signals
-from barnabas.cli.dev.layout import NodeSpec
+from barnabas.local import early_signals
+from barnabas.local.layout import NodeSpec
 
 State = Literal["starting", "ready", "not ready", "paused", "stopping", "stopped", "died"]
 

@@ -13,9 +13,8 @@ from typing import Final, TypeAlias
 import trio
 
 from barnabas.broker.process import BrokerHandle, run_broker
-from barnabas.cli.both_roles import run_both_roles
-from barnabas.cli.supervised import tell_supervisor, watch_supervisor
 from barnabas.controller.process import ControllerHandle, run_controller
+from barnabas.local.both_roles import run_both_roles
 from barnabas.protocol import codec
 from barnabas.protocol.first_messages import FIRST_MESSAGES
 from barnabas.server import logging
@@ -25,6 +24,7 @@ from barnabas.server.settings.roles import Role, parts_of
 from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.auto_format import format_at_first_start
 from barnabas.server.startup.node_checks import check_node, notes
+from barnabas.server.supervised import tell_supervisor, watch_supervisor
 from barnabas.server.systemd import keep_systemd_informed
 
 log = logging.get_logger("barnabas.cli.node")

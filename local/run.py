@@ -10,12 +10,12 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
-from barnabas.cli.dev.delay import Delay
-from barnabas.cli.dev.layout import DEFAULT_NAME, HOST, Layout, LayoutError, NodeSpec, write_whole
-from barnabas.cli.dev.schema_registry import write_registry_files
-from barnabas.cli.dev.screen import Screen
-from barnabas.cli.dev.supervisor import NodeDidNotStart, Supervisor
-from barnabas.cli.node import preload, run_node
+from barnabas.local.delay import Delay
+from barnabas.local.layout import DEFAULT_NAME, HOST, Layout, LayoutError, NodeSpec, write_whole
+from barnabas.local.node import preload, run_node
+from barnabas.local.screen import Screen
+from barnabas.local.services.schema_registry import write_registry_files
+from barnabas.local.supervisor import NodeDidNotStart, Supervisor
 from barnabas.metadata.records import MetadataRecord
 from barnabas.net.descriptors import raise_limit
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
@@ -25,7 +25,7 @@ from barnabas.server.startup.format import format_directory
 from barnabas.storage.disk.checkpoint import META_PROPERTIES
 
 if TYPE_CHECKING:
-    from barnabas.cli.secure.access import ClientAccess
+    from barnabas.local.secure.access import ClientAccess
 
 UUID_BYTES = 16
 
@@ -35,7 +35,9 @@ process exited.
 """
 
 
-def run(layout: Layout, *, restart: bool, fresh: bool = False, owner: Owner = "nobody") -> None:
+def run(
+    layout: Layout, *, restart: bool, fresh: bool = False, owner: Owner = "nobody", screen: Screen | None = None
+) -> None:
     """Run the cluster until a signal stops it, or its owner is gone. `fresh`: delete the directory's cluster first.
 
     Raises:
@@ -45,7 +47,7 @@ def run(layout: Layout, *, restart: bool, fresh: bool = False, owner: Owner = "n
     """
     raise_limit()
     make_directory(layout.directory)
-    screen = Screen()
+    screen = screen or Screen()
     supervisor = Supervisor(layout, partial(_run_child, layout.overrides), restart=restart, report=screen.report)
     with supervisor.opened(has_owner=owner != "nobody"):
         if fresh:
@@ -55,7 +57,7 @@ def run(layout: Layout, *, restart: bool, fresh: bool = False, owner: Owner = "n
             for_clients = prepare(layout)
             preload()
             if layout.schema_registry:
-                import barnabas.cli.registry  # noqa: F401 - once, before the processes are forked
+                import barnabas.registry.program  # noqa: F401 - once, before the processes are forked
             with screen.opened():
                 delay = Delay(screen.explain)
 
@@ -143,7 +145,7 @@ def _secure(layout: Layout) -> tuple[Sequence[MetadataRecord], ClientAccess | No
     """Create the certificates. Returns the first user, and the settings that clients need."""
     if not layout.secure:
         return (), None
-    from barnabas.cli.secure.local import LocalSecurity  # imports all of cryptography
+    from barnabas.local.secure.files import LocalSecurity  # imports all of cryptography
 
     security = LocalSecurity(layout.security_directory)
     return security.first_user(), security.access(layout.bootstrap, layout.registry_url)
@@ -161,6 +163,6 @@ def _look_for_lost_voters(layout: Layout) -> None:
 def _run_child(overrides: tuple[str, ...], node: NodeSpec, channel: int) -> int:
     if node.role != "registry":
         return run_node(node.role, node.config_file, overrides, channel=channel)
-    from barnabas.cli.registry import run as run_registry
+    from barnabas.registry.program import run as run_registry
 
     return run_registry(node.config_file, (), channel=channel)

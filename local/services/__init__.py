@@ -1,0 +1,1 @@
+"""The services that run beside a local cluster, one file each."""
