@@ -8,7 +8,7 @@ from typing import Any, TypeVar, cast
 
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.security import SETTINGS as SECURITY
-from barnabas.protocol.compression import Compression
+from barnabas.protocol.records.compression import Compression
 
 Init = TypeVar("Init", bound=Callable[..., None])
 

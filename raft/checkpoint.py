@@ -17,8 +17,8 @@ from barnabas.protocol import codec
 from barnabas.protocol.errors import RemoteProtocolError
 from barnabas.protocol.messages.snapshot_footer_record import SnapshotFooterRecord
 from barnabas.protocol.messages.snapshot_header_record import SnapshotHeaderRecord
-from barnabas.protocol.record_batch import ControlType, RecordBatch, iter_batches
-from barnabas.protocol.record_builder import build_batch, build_control_batches
+from barnabas.protocol.records.batch import ControlType, RecordBatch, iter_batches
+from barnabas.protocol.records.builder import build_batch, build_control_batches
 from barnabas.protocol.types import Buffer
 from barnabas.raft.control_records import (
     VERSION,

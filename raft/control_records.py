@@ -14,8 +14,8 @@ from barnabas.protocol.message import Message
 from barnabas.protocol.messages.kraft_version_record import KRaftVersionRecord
 from barnabas.protocol.messages.leader_change_message import LeaderChangeMessage
 from barnabas.protocol.messages.voters_record import VotersRecord
-from barnabas.protocol.record_batch import ControlType, RecordBatch, control_type
-from barnabas.protocol.record_builder import build_control_batches
+from barnabas.protocol.records.batch import ControlType, RecordBatch, control_type
+from barnabas.protocol.records.builder import build_control_batches
 from barnabas.protocol.types import Buffer
 from barnabas.raft.ready import LeaderChange, VoterChange
 from barnabas.raft.voters import KRAFT_VERSION, ReplicaKey, Voter, VoterEndpoint, VoterSet

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from barnabas.broker.cleanup.compaction_statistics import CleanerCounts, LastRound
-from barnabas.protocol.record_batch import CorruptRecords
+from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.server.logging import get_logger
 from barnabas.storage.compaction.plan import Dirt, survey
 from barnabas.storage.disk.disk import StorageError

@@ -11,9 +11,9 @@ from barnabas.broker.client_metrics.series import ClientSeries
 from barnabas.broker.client_metrics.sessions import Session, Sessions, Wanted
 from barnabas.metadata.client_metrics_configs import CLIENT_METRICS_CONFIGS
 from barnabas.metadata.records import ResourceType
-from barnabas.protocol.compression import Compression, DecompressionLimitExceeded, decompress
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
 from barnabas.protocol.otlp import Point, read_points
+from barnabas.protocol.records.compression import Compression, DecompressionLimitExceeded, decompress
 from barnabas.protocol.types import uuid_text
 from barnabas.server.logging import get_logger
 from barnabas.server.monitoring.metrics import family_of

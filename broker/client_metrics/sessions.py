@@ -17,8 +17,8 @@ from math import inf
 from typing import TYPE_CHECKING, Final
 
 from barnabas.metadata.client_metrics_configs import DEFAULT_INTERVAL_MS
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.records.compression import Compression
 from barnabas.protocol.types import METADATA_TOPIC_UUID, ZERO_UUID
 
 if TYPE_CHECKING:

@@ -17,8 +17,8 @@ from barnabas.broker.coordinators.loading import LoadStatistics, ShardLoader
 from barnabas.broker.coordinators.partition_writer import PartitionEnd
 from barnabas.broker.coordinators.shard import M, Shard, ShardEnvironment, ShardState
 from barnabas.broker.partitions.purgatory import TimedPurgatory
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.records.compression import Compression
 from barnabas.replicated.answers import Decision
 from barnabas.replicated.contact import CONTACT_SECONDS
 from barnabas.replicated.records import RecordCodec

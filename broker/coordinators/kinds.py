@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from barnabas.broker.coordinators.coordinators import CoordinatorKind
 from barnabas.broker.topics.internal_topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
-from barnabas.protocol.compression import Compression
+from barnabas.protocol.records.compression import Compression
 from barnabas.replicated.records import OFFSETS, TRANSACTIONS
 
 if TYPE_CHECKING:

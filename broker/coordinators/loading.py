@@ -17,7 +17,7 @@ import trio
 
 from barnabas.broker.coordinators.shard import Shard, ShardState
 from barnabas.protocol.errors import MalformedMessage
-from barnabas.protocol.record_batch import CorruptRecords, RecordBatch, end_txn_marker, iter_batches
+from barnabas.protocol.records.batch import CorruptRecords, RecordBatch, end_txn_marker, iter_batches
 from barnabas.replicated.records import CoordinatorRecord, RecordCodec, TransactionEnd
 from barnabas.server.logging import get_logger
 

@@ -12,10 +12,10 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.partitions.partition import ACKS_ALL
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError, WireError
-from barnabas.protocol.record_batch import NO_SEQUENCE, EndTxnMarker, RecordBatch
-from barnabas.protocol.record_builder import BatchBuilder, build_end_txn_marker
+from barnabas.protocol.records.batch import NO_SEQUENCE, EndTxnMarker, RecordBatch
+from barnabas.protocol.records.builder import BatchBuilder, build_end_txn_marker
+from barnabas.protocol.records.compression import Compression
 from barnabas.replicated.records import CoordinatorRecord, Record, RecordCodec, TransactionEnd
 from barnabas.storage.disk.disk import StorageError
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.record_batch import CorruptRecords
+from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.server.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.folder_names import FUTURE, mark_of, partition_of

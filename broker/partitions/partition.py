@@ -36,7 +36,7 @@ from barnabas.storage.log.validator import ProduceRules
 if TYPE_CHECKING:
     from barnabas.broker.partitions.statistics import TopicStatistics
     from barnabas.broker.produce.delayed_produce import AwaitedOffset
-    from barnabas.protocol.record_batch import RecordBatch
+    from barnabas.protocol.records.batch import RecordBatch
     from barnabas.storage.config import LogConfig
     from barnabas.storage.log.append_result import AppendResult
     from barnabas.storage.log.deferred import Removal

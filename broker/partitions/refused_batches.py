@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from barnabas.storage.producers.state import BATCHES_KEPT, next_sequence
 
 if TYPE_CHECKING:
-    from barnabas.protocol.record_batch import RecordBatch
+    from barnabas.protocol.records.batch import RecordBatch
 
 _MOST_BEHIND: Final = BATCHES_KEPT - 1
 _MOST_PRODUCERS: Final = 10_000

@@ -13,7 +13,7 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.record_batch import CorruptRecords, DecompressionLimitExceeded, RecordBatch
+from barnabas.protocol.records.batch import CorruptRecords, DecompressionLimitExceeded, RecordBatch
 from barnabas.storage.config import BY_TOPIC, SchemaRule
 from barnabas.storage.log.validator import RecordError, RejectedRecords
 

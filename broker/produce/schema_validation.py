@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from barnabas.client.schemas.asking import RegistryTls
     from barnabas.client.schemas.schema import Schema
     from barnabas.net.transport import Network
-    from barnabas.protocol.record_batch import RecordBatch
+    from barnabas.protocol.records.batch import RecordBatch
     from barnabas.storage.log.validator import ProduceRules
 
 log = get_logger("barnabas.broker.schema_checks")

@@ -15,9 +15,9 @@ from struct import Struct
 from typing import Any, Final
 
 from barnabas.cli.log.values import Reader, control, header_fields, reader_for
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import RemoteProtocolError
-from barnabas.protocol.record_batch import BATCH_OVERHEAD, NO_PRODUCER_ID, RecordBatch, parse_batch
+from barnabas.protocol.records.batch import BATCH_OVERHEAD, NO_PRODUCER_ID, RecordBatch, parse_batch
+from barnabas.protocol.records.compression import Compression
 from barnabas.protocol.types import uuid_text
 from barnabas.storage.disk.checkpoint import (
     CLEAN_SHUTDOWN,

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from barnabas.protocol.errors import MalformedMessage
 from barnabas.protocol.message import Message, Struct
-from barnabas.protocol.record_batch import ControlType, Record, control_type, end_txn_marker
+from barnabas.protocol.records.batch import ControlType, Record, control_type, end_txn_marker
 from barnabas.protocol.types import Buffer, uuid_text
 
 Fields = dict[str, Any]

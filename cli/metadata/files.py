@@ -13,7 +13,7 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.records import MetadataRecord, MetadataRecordError, decode_record
 from barnabas.protocol.errors import RemoteProtocolError
-from barnabas.protocol.record_batch import iter_batches
+from barnabas.protocol.records.batch import iter_batches
 from barnabas.raft.checkpoint import (
     FIRST,
     CorruptCheckpoint,

@@ -40,7 +40,7 @@ from barnabas.client.positions import Position as Position
 from barnabas.client.retries import retry_pause
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchResponse
-from barnabas.protocol.record_batch import CorruptRecords, RecordBatch, iter_batches
+from barnabas.protocol.records.batch import CorruptRecords, RecordBatch, iter_batches
 from barnabas.protocol.types import ZERO_UUID
 
 GONE_TOPIC_PATIENCE: Final = 30.0

@@ -13,7 +13,7 @@ from typing import Final
 
 from barnabas.client.consumer.record_runs import LEAST, read_run
 from barnabas.client.positions import ConsumerRecord, Cursor
-from barnabas.protocol.record_batch import BATCH_OVERHEAD, CorruptRecords, RecordBatch
+from barnabas.protocol.records.batch import BATCH_OVERHEAD, CorruptRecords, RecordBatch
 
 _INT64: Final = 1 << 63
 _POOR_RUNS: Final = 3

@@ -15,7 +15,7 @@ from typing import Final
 
 from barnabas.client.positions import ConsumerRecord, Cursor
 from barnabas.client.varints import VARINTS
-from barnabas.protocol.record_batch import RecordBatch
+from barnabas.protocol.records.batch import RecordBatch
 
 _DELTAS: Final = {VARINTS[delta]: delta for delta in range(8192)}
 """Deltas of timestamps, in one or two bytes. Any other value ends the run."""

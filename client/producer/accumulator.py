@@ -39,13 +39,13 @@ from barnabas.client.producer.producer_batch import Written as Written
 from barnabas.client.producer.producer_batch import record_size as record_size
 from barnabas.client.producer.record_writer import Fields, write_batch
 from barnabas.client.retries import retry_pause
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.record_batch import BATCH_OVERHEAD
+from barnabas.protocol.records.batch import BATCH_OVERHEAD
+from barnabas.protocol.records.compression import Compression
 from barnabas.protocol.types import Buffer
 
 if TYPE_CHECKING:
-    from barnabas.protocol.record_builder import Headers
+    from barnabas.protocol.records.builder import Headers
 
 _SEQUENCES: Final = 1 << 31
 _MAX_EPOCH: Final = 0x7FFF

@@ -12,7 +12,7 @@ from typing import Final, TypeAlias
 
 from barnabas.client.errors import ClientError
 from barnabas.client.producer.record_writer import Fields
-from barnabas.protocol.record_batch import parse_batch
+from barnabas.protocol.records.batch import parse_batch
 from barnabas.protocol.types import Buffer
 
 _RECORD_OVERHEAD: Final = 21

@@ -10,8 +10,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from barnabas.client.varints import VARINTS
-from barnabas.protocol.compression import Compression, compress
-from barnabas.protocol.record_batch import (
+from barnabas.protocol.records.batch import (
     BATCH_OVERHEAD,
     CRC_OFFSET,
     HEADER,
@@ -24,6 +23,7 @@ from barnabas.protocol.record_batch import (
     TRANSACTIONAL_FLAG,
     checksum,
 )
+from barnabas.protocol.records.compression import Compression, compress
 from barnabas.protocol.types import Buffer
 
 if TYPE_CHECKING:

@@ -1,5 +1,5 @@
 """Record batches: reading, writing, checking and compressing them, with one small compiled module.
 
 Pure, like all of `protocol`. The loops over a batch's records are in `_compiled.c`, and again in Python in `twin.py`.
-Call them through `codec`, which chooses between the two.
+Call them through `loops`, which chooses between the two.
 """

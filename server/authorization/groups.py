@@ -21,7 +21,7 @@ from barnabas.protocol.messages.describe_delegation_token import DescribeDelegat
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
 from barnabas.protocol.messages.produce import ProduceRequest
-from barnabas.protocol.record_batch import looks_transactional
+from barnabas.protocol.records.batch import looks_transactional
 from barnabas.server.authentication.principal import Principal
 from barnabas.server.authorization.needs import Each, Verdict, Whole, asks, refuse, rule, sort_out, subject_of, topic_of
 from barnabas.server.authorization.operations import ON_GROUP

@@ -20,8 +20,8 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from barnabas.protocol.record_batch import RecordBatch, iter_batches
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.batch import RecordBatch, iter_batches
+from barnabas.protocol.records.builder import build_batch
 from barnabas.protocol.types import METADATA_TOPIC_UUID, Buffer
 from barnabas.raft.checkpoint import (
     FIRST,

@@ -33,7 +33,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from barnabas.protocol.record_batch import CorruptRecords, RecordBatch
+from barnabas.protocol.records.batch import CorruptRecords, RecordBatch
 from barnabas.storage.compaction.offset_map import OffsetMap
 from barnabas.storage.compaction.plan import Dirt, group_segments
 from barnabas.storage.compaction.record_filter import BatchFilter

@@ -17,8 +17,7 @@ from __future__ import annotations
 from struct import Struct
 from typing import Final
 
-from barnabas.protocol.compression import Compression, compress
-from barnabas.protocol.record_batch import (
+from barnabas.protocol.records.batch import (
     BATCH_OVERHEAD,
     CONTROL_FLAG,
     CRC_OFFSET,
@@ -32,6 +31,7 @@ from barnabas.protocol.record_batch import (
     RecordBatch,
     checksum,
 )
+from barnabas.protocol.records.compression import Compression, compress
 from barnabas.protocol.types import Buffer, encode_varint
 from barnabas.storage.compaction.offset_map import OffsetMap
 from barnabas.storage.compaction.records import RawRecord, raw_records, timestamp_of

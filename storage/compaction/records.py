@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from barnabas.protocol.record_batch import CorruptRecords
+from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.protocol.types import decode_varint
 
 RawRecord = tuple[int, int, int, int, int, bytes | None, int]

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from barnabas.protocol.record_batch import ControlType, RecordBatch, control_type
+from barnabas.protocol.records.batch import ControlType, RecordBatch, control_type
 from barnabas.storage.segments.transaction_index import AbortedTransaction
 
 

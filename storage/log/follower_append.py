@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from barnabas.protocol.errors import RemoteProtocolError
-from barnabas.protocol.record_batch import CorruptRecords, RecordBatch, iter_batches
+from barnabas.protocol.records.batch import CorruptRecords, RecordBatch, iter_batches
 from barnabas.storage.disk.disk import Buffer
 from barnabas.storage.segments.segment import MAX_RELATIVE_OFFSET
 

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.record_batch import RecordBatch, end_txn_marker
+from barnabas.protocol.records.batch import RecordBatch, end_txn_marker
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import Buffer, Disk, LogSlice, StorageError
 from barnabas.storage.log import leader_epochs as epochs_file

@@ -6,7 +6,7 @@ from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterable
 from typing import Final
 
-from barnabas.protocol.record_batch import CorruptRecords
+from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.storage.disk.disk import Disk
 from barnabas.storage.producers.state import CorruptSnapshot, ProducerStates
 from barnabas.storage.segments.segment_list import SegmentList

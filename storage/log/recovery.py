@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from barnabas.protocol.record_batch import CorruptRecords, RecordBatch
+from barnabas.protocol.records.batch import CorruptRecords, RecordBatch
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.checkpoint import MOVING_TO, PARTITION_METADATA, CorruptCheckpoint, parse_partition_metadata

@@ -21,7 +21,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from barnabas.protocol.record_batch import NO_TIMESTAMP, RecordBatch
+from barnabas.protocol.records.batch import NO_TIMESTAMP, RecordBatch
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.checkpoint import PARTITION_METADATA
 from barnabas.storage.disk.disk import Disk, File, StorageError

@@ -25,7 +25,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.record_batch import (
+from barnabas.protocol.records.batch import (
     BATCH_OVERHEAD,
     COMPRESSION_MASK,
     DEFAULT_MAX_DECOMPRESSED,
@@ -40,7 +40,7 @@ from barnabas.protocol.record_batch import (
     Record,
     RecordBatch,
 )
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.builder import BatchBuilder
 from barnabas.protocol.types import decode_varint
 from barnabas.storage.config import MAX_LONG, NO_RECORD_LIMIT, LogConfig, SchemaRule
 

@@ -31,9 +31,9 @@ from struct import Struct
 from struct import error as StructError
 from typing import Final, NamedTuple
 
-from barnabas.protocol.crc32c import crc32c
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.record_batch import NO_PRODUCER_EPOCH, ControlType, EndTxnMarker, RecordBatch, control_type
+from barnabas.protocol.records.batch import NO_PRODUCER_EPOCH, ControlType, EndTxnMarker, RecordBatch, control_type
+from barnabas.protocol.records.crc32c import crc32c
 from barnabas.storage.producers.open_transactions import UnstableOffsets
 from barnabas.storage.producers.verification import Verifications
 

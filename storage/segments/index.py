@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from struct import Struct
 
-from barnabas.protocol.record_batch import NO_TIMESTAMP
+from barnabas.protocol.records.batch import NO_TIMESTAMP
 from barnabas.storage.disk.disk import Disk, File
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from struct import Struct
 from typing import Final, NamedTuple
 
-from barnabas.protocol.record_batch import BATCH_OVERHEAD, LOG_OVERHEAD, MAGIC, RecordBatch
+from barnabas.protocol.records.batch import BATCH_OVERHEAD, LOG_OVERHEAD, MAGIC, RecordBatch
 from barnabas.storage.disk.disk import File
 
 _HEADER: Final = Struct(">qiibIhiqq")

@@ -14,8 +14,8 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Final
 
-from barnabas.protocol.crc32c import crc32c
-from barnabas.protocol.record_batch import NO_TIMESTAMP, RecordBatch
+from barnabas.protocol.records.batch import NO_TIMESTAMP, RecordBatch
+from barnabas.protocol.records.crc32c import crc32c
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import Disk, File
 from barnabas.storage.disk.write_back import PORTION, begin_writing

@@ -6,7 +6,7 @@ from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from barnabas.protocol.record_batch import RecordBatch
+from barnabas.protocol.records.batch import RecordBatch
 from barnabas.storage.disk.disk import LogSlice
 from barnabas.storage.segments.segment import Segment
 from barnabas.storage.segments.transaction_index import AbortedTransaction

@@ -18,7 +18,7 @@ from confluent_kafka import Producer
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.builder import BatchBuilder
 from barnabas.storage.disk.checkpoint import CLEAN_SHUTDOWN, PARTITION_METADATA, format_clean_shutdown
 from tests.support.clusters.wire import Wire, produce
 from tests.support.kafka.one_broker import OneBroker

@@ -13,7 +13,7 @@ from confluent_kafka import Producer
 
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
 from tests.support.clusters.wire import Wire

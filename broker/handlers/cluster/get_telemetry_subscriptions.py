@@ -9,12 +9,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.parts import BrokerParts
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import WireError
 from barnabas.protocol.messages.get_telemetry_subscriptions import (
     GetTelemetrySubscriptionsRequest,
     GetTelemetrySubscriptionsResponse,
 )
+from barnabas.protocol.records.compression import Compression
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.server.requests.dispatch import Handler, Request
 

@@ -16,7 +16,7 @@ from barnabas.broker.parts import BrokerParts
 from barnabas.broker.transactions.verification import Operation
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.txn_offset_commit import TxnOffsetCommitRequest, TxnOffsetCommitResponse
-from barnabas.protocol.record_batch import NO_SEQUENCE
+from barnabas.protocol.records.batch import NO_SEQUENCE
 from barnabas.replicated.answers import OnceWaiter
 from barnabas.server.requests.dispatch import Handler
 

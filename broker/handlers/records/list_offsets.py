@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
-from barnabas.protocol.record_batch import NO_TIMESTAMP, CorruptRecords
+from barnabas.protocol.records.batch import NO_TIMESTAMP, CorruptRecords
 from barnabas.server.requests.dispatch import Handler, Request
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.log.timestamps import TimestampOffset, earliest, max_timestamp_offset, offset_for_timestamp

@@ -29,7 +29,7 @@ from barnabas.broker.transactions.verification import Operation, as_produce_erro
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
-from barnabas.protocol.record_batch import PRODUCER_OFFSET, RecordBatch, looks_transactional
+from barnabas.protocol.records.batch import PRODUCER_OFFSET, RecordBatch, looks_transactional
 from barnabas.server.logging import get_logger
 from barnabas.server.requests.dispatch import Handler, Request
 from barnabas.storage.disk.disk import StorageError

@@ -17,8 +17,8 @@ from barnabas.broker.parts import BrokerParts
 from barnabas.broker.produce.delayed_produce import PendingProduce
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.write_txn_markers import WriteTxnMarkersRequest, WriteTxnMarkersResponse
-from barnabas.protocol.record_batch import RecordBatch
-from barnabas.protocol.record_builder import build_end_txn_marker
+from barnabas.protocol.records.batch import RecordBatch
+from barnabas.protocol.records.builder import build_end_txn_marker
 from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.records import TransactionEnd
 from barnabas.server.requests.dispatch import Handler, Request

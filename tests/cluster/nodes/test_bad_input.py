@@ -11,7 +11,7 @@ from crc32c import crc32c
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.builder import BatchBuilder
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
 from tests.support.clusters.wire import Wire, leader_address, produce, produce_request

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.record_batch import iter_batches
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.batch import iter_batches
+from barnabas.protocol.records.builder import BatchBuilder
+from barnabas.protocol.records.compression import Compression
 from barnabas.testing.processes import Cluster
 from tests.support.clusters.wire import Wire, fetch, leader_address, produce
 from tests.support.workloads.producer import create_topic

@@ -7,13 +7,13 @@ from collections.abc import Iterator
 import pytest
 from confluent_kafka import Consumer, Producer
 
-from barnabas.protocol.compression import Compression, compress
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.get_telemetry_subscriptions import (
     GetTelemetrySubscriptionsRequest,
     GetTelemetrySubscriptionsResponse,
 )
 from barnabas.protocol.messages.push_telemetry import PushTelemetryRequest, PushTelemetryResponse
+from barnabas.protocol.records.compression import Compression, compress
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
 from tests.support.client.metrics_suite import pushed, subscribe

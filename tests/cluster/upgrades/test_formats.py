@@ -22,7 +22,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.schemas.http import exchange
 from barnabas.controller.process import run_controller
 from barnabas.net.memory import MemoryNetwork
-from barnabas.protocol.record_batch import iter_batches
+from barnabas.protocol.records.batch import iter_batches
 from barnabas.registry.process import run_registry
 from barnabas.registry.settings import RegistrySettings
 from barnabas.server.environment import Environment, wall_clock_ms

@@ -10,9 +10,9 @@ import itertools
 
 import pytest
 
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.record_batch import iter_batches
+from barnabas.protocol.records.batch import iter_batches
+from barnabas.protocol.records.compression import Compression
 from barnabas.testing.processes import Cluster
 from tests.interop.clients.client import ALL_CODECS, Client, Record, Refused
 from tests.support.waiting import eventually

@@ -16,7 +16,7 @@ from typing import Any, Final
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import Message, Struct
 from barnabas.protocol.messages.fetch import FetchResponse
-from barnabas.protocol.record_batch import CorruptRecords, RecordBatch
+from barnabas.protocol.records.batch import CorruptRecords, RecordBatch
 from barnabas.protocol.types import ZERO_UUID
 
 CLIENT_TIME_BELOW_MS = 1_710_000_000_000

@@ -8,7 +8,7 @@ from typing import Final
 
 import trio
 
-from barnabas.protocol.record_batch import BATCH_OVERHEAD, LOG_OVERHEAD
+from barnabas.protocol.records.batch import BATCH_OVERHEAD, LOG_OVERHEAD
 from tests.simulation.faults.schedule import Fault, Nemesis
 from tests.simulation.world.anatomy import replicas_of
 from tests.simulation.world.cluster import Node

@@ -9,8 +9,8 @@ from random import Random
 
 import pytest
 
-from barnabas.protocol.record_batch import RecordBatch, parse_batch
-from barnabas.protocol.record_builder import BatchBuilder, build_end_txn_marker
+from barnabas.protocol.records.batch import RecordBatch, parse_batch
+from barnabas.protocol.records.builder import BatchBuilder, build_end_txn_marker
 from barnabas.storage.config import LogConfig
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import open_log

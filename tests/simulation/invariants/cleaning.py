@@ -27,7 +27,7 @@ from unittest import mock
 
 import trio
 
-from barnabas.protocol.record_batch import ControlType, RecordBatch, control_type
+from barnabas.protocol.records.batch import ControlType, RecordBatch, control_type
 from barnabas.storage.log.deferred import Removal
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.segments.segment import Segment

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from barnabas.protocol.record_batch import BATCH_OVERHEAD, ControlType, RecordBatch, control_type
+from barnabas.protocol.records.batch import BATCH_OVERHEAD, ControlType, RecordBatch, control_type
 from barnabas.storage.segments import scan
 from tests.simulation.world.cluster import Violation
 

@@ -19,7 +19,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from barnabas.protocol.record_batch import ControlType, RecordBatch, control_type
+from barnabas.protocol.records.batch import ControlType, RecordBatch, control_type
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.segments.transaction_index import AbortedTransaction
 from tests.simulation.world.cluster import Violation

@@ -9,7 +9,7 @@ from typing import Any, Final
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.message import Struct
 from barnabas.protocol.messages import request_class
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.server.requests.apis import APIS
 

@@ -18,7 +18,7 @@ from barnabas.client.network.connection import ConnectionLost
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.builder import BatchBuilder
 from tests.simulation.history.operations import Place, Send
 from tests.simulation.world.cluster import START_MS, Violation
 

@@ -12,7 +12,7 @@ from barnabas.client.network.connection import ConnectionLost
 from barnabas.protocol.messages.describe_client_quotas import DescribeClientQuotasRequest, DescribeClientQuotasResponse
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
-from barnabas.protocol.record_batch import iter_batches
+from barnabas.protocol.records.batch import iter_batches
 from tests.simulation.world.cluster import Violation
 
 if TYPE_CHECKING:

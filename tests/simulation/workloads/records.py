@@ -17,7 +17,7 @@ from barnabas.client.producer import Producer, Receipt
 from barnabas.client.producer.accumulator import _Producer
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
-from barnabas.protocol.record_batch import CorruptRecords, iter_batches
+from barnabas.protocol.records.batch import CorruptRecords, iter_batches
 from tests.simulation.history.operations import Place, Send
 from tests.simulation.world.cluster import START_MS, Violation
 

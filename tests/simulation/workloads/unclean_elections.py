@@ -26,7 +26,7 @@ from barnabas.client.offsets import ListedOffset
 from barnabas.metadata.topic_configs import UNCLEAN_LEADER_ELECTION_ENABLE
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
-from barnabas.protocol.record_batch import iter_batches
+from barnabas.protocol.records.batch import iter_batches
 from tests.simulation.history.operations import Place, Promise
 from tests.simulation.history.records import LogCheck
 from tests.simulation.invariants.unclean_elections import NO_LEADER, allows_unclean

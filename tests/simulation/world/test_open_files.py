@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from random import Random
 
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.builder import BatchBuilder
 from barnabas.storage.config import LogConfig
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import open_log

@@ -20,7 +20,7 @@ from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, I
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
-from barnabas.protocol.record_batch import RecordBatch, parse_batch, patch
+from barnabas.protocol.records.batch import RecordBatch, parse_batch, patch
 from barnabas.server.listeners.listener import Server
 from barnabas.server.requests.dispatch import ApiTable, Request
 from barnabas.server.settings.settings import Settings

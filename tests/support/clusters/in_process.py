@@ -23,8 +23,8 @@ from barnabas.protocol.messages.create_topics import CreateTopicsRequest, Create
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
-from barnabas.protocol.record_batch import iter_batches
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.batch import iter_batches
+from barnabas.protocol.records.builder import build_batch
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
 from barnabas.server.environment import Environment
 from barnabas.server.failure import NodeFailure

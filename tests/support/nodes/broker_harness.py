@@ -42,7 +42,7 @@ from barnabas.protocol import codec
 from barnabas.protocol.message import Message
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.builder import BatchBuilder
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import format_directory
@@ -415,7 +415,7 @@ def told(request: FakeRequest) -> list[int]:
 
 def values(requests: Iterable[Any]) -> list[bytes]:
     """The values of the records in answers."""
-    from barnabas.protocol.record_batch import iter_batches
+    from barnabas.protocol.records.batch import iter_batches
 
     return [
         bytes(record.value)

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 
-from barnabas.protocol.compression import Compression
-from barnabas.protocol.record_batch import ControlType, RecordBatch, control_type, parse_batch
-from barnabas.protocol.record_builder import BatchBuilder, build_end_txn_marker
+from barnabas.protocol.records.batch import ControlType, RecordBatch, control_type, parse_batch
+from barnabas.protocol.records.builder import BatchBuilder, build_end_txn_marker
+from barnabas.protocol.records.compression import Compression
 from barnabas.storage.compaction.cleaner import Cleaning
 from barnabas.storage.compaction.plan import survey
 from barnabas.storage.log.partition_log import PartitionLog

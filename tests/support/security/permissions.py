@@ -9,7 +9,7 @@ from typing import Any
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages import request_class
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 
 ID = b"topic x.........."[:16]
 NODE = "CLUSTER_ACTION CLUSTER"

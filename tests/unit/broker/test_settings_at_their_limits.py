@@ -24,9 +24,9 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.records import ConfigRecord, ResourceType
 from barnabas.metadata.topic_configs import BrokerConfigs, topic_configs, validate_topic_configs
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
+from barnabas.protocol.records.compression import Compression
 from barnabas.server.settings.definitions import node_definitions, value_text
 from barnabas.server.settings.settings import Given, Settings, SettingsError
 from barnabas.storage.config import LogConfig

@@ -21,7 +21,7 @@ from barnabas.net.memory import MemoryNetwork
 from barnabas.net.transport import Transport
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from tests.support.client.fake_brokers import FakeCluster
 from tests.support.client.fake_group import FakeGroup
 

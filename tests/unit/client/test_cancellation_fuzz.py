@@ -22,7 +22,7 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.add_partitions_to_txn import AddPartitionsToTxnRequest, AddPartitionsToTxnResponse
 from barnabas.protocol.messages.end_txn import EndTxnRequest, EndTxnResponse
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from tests.support.client.fake_brokers import FakeCluster
 from tests.support.client.fake_group import FakeGroup
 

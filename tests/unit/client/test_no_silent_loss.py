@@ -19,7 +19,7 @@ from barnabas.client import (
 )
 from barnabas.client.cluster import Cluster
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from tests.support.client import fake_brokers
 from tests.support.client.fake_brokers import FakeCluster
 from tests.support.client.fake_group import FakeGroup

@@ -20,7 +20,7 @@ from barnabas.client.errors import ClientError
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages import response_class
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from barnabas.protocol.types import uuid_text
 from tests.support.client.fake_brokers import FakeCluster
 from tests.support.client.fake_group import FakeGroup

@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from barnabas.protocol.compression import (
+from barnabas.protocol.records.compression import (
     Compression,
     CorruptRecords,
     DecompressionLimitExceeded,

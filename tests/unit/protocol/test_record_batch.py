@@ -6,9 +6,8 @@ import struct
 
 import pytest
 
-from barnabas.protocol.compression import Compression, UnsupportedCompression
 from barnabas.protocol.errors import RemoteProtocolError
-from barnabas.protocol.record_batch import (
+from barnabas.protocol.records.batch import (
     ATTRIBUTES_OFFSET,
     BATCH_OVERHEAD,
     ControlType,
@@ -20,13 +19,14 @@ from barnabas.protocol.record_batch import (
     parse_batch,
     patch,
 )
-from barnabas.protocol.record_builder import (
+from barnabas.protocol.records.builder import (
     BatchBuilder,
     build_batch,
     build_control_batch,
     build_control_batches,
     build_end_txn_marker,
 )
+from barnabas.protocol.records.compression import Compression, UnsupportedCompression
 
 # One record (timestamp 1000, key "k", value "v", header h=x) at offset 5, epoch 3, producer 7/1 at sequence 9,
 # written byte by byte from the format's description; the CRC is that of the bytes.

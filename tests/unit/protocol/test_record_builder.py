@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import LocalProtocolError
-from barnabas.protocol.record_batch import BATCH_OVERHEAD, Record, parse_batch
-from barnabas.protocol.record_builder import BatchBuilder, build_batch
+from barnabas.protocol.records.batch import BATCH_OVERHEAD, Record, parse_batch
+from barnabas.protocol.records.builder import BatchBuilder, build_batch
+from barnabas.protocol.records.compression import Compression
 
 INT64 = st.integers(-(1 << 63), (1 << 63) - 1)
 NULLABLE = st.none() | st.binary(max_size=100)

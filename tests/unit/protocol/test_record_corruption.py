@@ -9,16 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from barnabas.protocol.compression import Compression, DecompressionLimitExceeded, compress
-from barnabas.protocol.record_batch import (
-    BATCH_OVERHEAD,
-    HEADER,
-    CorruptRecords,
-    Record,
-    iter_batches,
-    parse_batch,
-)
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.batch import BATCH_OVERHEAD, HEADER, CorruptRecords, Record, iter_batches, parse_batch
+from barnabas.protocol.records.builder import build_batch
+from barnabas.protocol.records.compression import Compression, DecompressionLimitExceeded, compress
 
 LIMIT = 1 << 16
 RECORDS: list[tuple[int, bytes | None, bytes | None, list[tuple[str, bytes | None]]]] = [

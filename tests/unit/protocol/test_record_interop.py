@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 from aiokafka.record import default_records as aiokafka_records
 
-from barnabas.protocol.compression import Compression
-from barnabas.protocol.record_batch import ControlType, parse_batch
-from barnabas.protocol.record_builder import BatchBuilder, build_batch, build_control_batch
+from barnabas.protocol.records.batch import ControlType, parse_batch
+from barnabas.protocol.records.builder import BatchBuilder, build_batch, build_control_batch
+from barnabas.protocol.records.compression import Compression
 
 with warnings.catch_warnings():
     warnings.simplefilter("ignore", DeprecationWarning)  # of importlib.resources, in kafka-python's own imports

@@ -10,8 +10,8 @@ from barnabas.protocol import codec
 from barnabas.protocol.errors import RemoteProtocolError
 from barnabas.protocol.messages.kraft_version_record import KRaftVersionRecord
 from barnabas.protocol.messages.leader_change_message import LeaderChangeMessage
-from barnabas.protocol.record_batch import ControlType, RecordBatch, iter_batches, parse_batch
-from barnabas.protocol.record_builder import build_batch, build_control_batch, build_control_batches
+from barnabas.protocol.records.batch import ControlType, RecordBatch, iter_batches, parse_batch
+from barnabas.protocol.records.builder import build_batch, build_control_batch, build_control_batches
 from barnabas.raft.checkpoint import (
     FIRST,
     CorruptCheckpoint,

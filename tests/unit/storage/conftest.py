@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
-from barnabas.protocol.record_batch import RecordBatch, parse_batch
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.batch import RecordBatch, parse_batch
+from barnabas.protocol.records.builder import BatchBuilder
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import Buffer, DirectoryLocked, Entry, StorageError
 from barnabas.storage.log.partition_log import PartitionLog

@@ -12,8 +12,8 @@ from barnabas.protocol.messages.fetch import FetchRequest
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest
 from barnabas.protocol.messages.metadata import MetadataRequest
 from barnabas.protocol.messages.produce import ProduceRequest
-from barnabas.protocol.record_batch import Compression
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.batch import Compression
+from barnabas.protocol.records.builder import BatchBuilder
 from tests.interop.comparison.talk import Topic
 
 TIME = 1_700_000_000_000

@@ -20,7 +20,7 @@ from barnabas.protocol.messages.metadata import MetadataResponse
 from barnabas.protocol.messages.produce import ProduceResponse
 from barnabas.protocol.messages.transaction_log_key import TransactionLogKey
 from barnabas.protocol.messages.transaction_log_value import TransactionLogValue
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.builder import BatchBuilder
 from barnabas.replicated.transactions.metadata import TransactionState
 from tests.interop.comparison.requests.build import metadata, produce
 from tests.interop.comparison.requests.moving import BEFORE, LEADER, moved

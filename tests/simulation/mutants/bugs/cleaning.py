@@ -10,7 +10,7 @@ from barnabas.broker.cleanup import compaction
 from barnabas.broker.logs.start_offsets import LogStarts
 from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.broker.partitions.partition import Partition
-from barnabas.protocol.record_batch import RecordBatch
+from barnabas.protocol.records.batch import RecordBatch
 from barnabas.storage.compaction import cleaner
 from barnabas.storage.compaction.offset_map import OffsetMap
 from barnabas.storage.compaction.record_filter import BatchFilter, _empty

@@ -11,7 +11,7 @@ from barnabas.broker.fetch.delayed_fetch import PendingFetch
 from barnabas.broker.partitions.partition import NO_EPOCH, Partition
 from barnabas.broker.replication.replica_fetcher import Fetched, FetchedPartition
 from barnabas.broker.replication.replica_fetcher_task import LeaderFetcher
-from barnabas.protocol.record_batch import iter_batches
+from barnabas.protocol.records.batch import iter_batches
 from tests.simulation.mutants import alone
 from tests.simulation.mutants.mutant import DIVERGING, Mutant, Patch, always, nothing, wrapped
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any, Final
 from unittest import mock
 
-from barnabas.protocol.record_batch import RecordBatch
+from barnabas.protocol.records.batch import RecordBatch
 from barnabas.storage.log.deferred import Flush
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import _Opening

@@ -13,7 +13,7 @@ from trio.testing import MockClock
 from barnabas.broker.cleanup.compaction import CleanerConfig, LogCleaner
 from barnabas.broker.config import cleaner_config
 from barnabas.broker.metrics.compaction import add_cleaner_metrics
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.settings.settings import Settings
 from barnabas.storage.disk.checkpoint import CLEANER_OFFSETS, parse_offsets

@@ -10,7 +10,7 @@ import trio
 from barnabas.broker.coordinators.shard import ShardState
 from barnabas.metadata.records import PartitionRecord, TopicRecord
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.builder import BatchBuilder
 from barnabas.replicated.records import TransactionEnd
 from barnabas.replicated.runtime import Result
 from barnabas.storage.disk.disk import LogSlice, StorageError

@@ -6,7 +6,7 @@ import pytest
 
 from barnabas.broker.coordinators.coordinators import java_hash, partition_of
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError, WireError
-from barnabas.protocol.record_batch import end_txn_marker, iter_batches
+from barnabas.protocol.records.batch import end_txn_marker, iter_batches
 from barnabas.replicated.answers import Decision, OnceWaiter
 from barnabas.replicated.records import OFFSETS, TransactionEnd
 from barnabas.replicated.runtime import Result

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.records.compression import Compression
 from barnabas.storage.disk.disk import LogSlice, StorageError
 from tests.support.nodes.broker_harness import BrokerHarness, batch, fetched, fill, follow, told, values
 

@@ -10,7 +10,7 @@ import pytest
 from barnabas.broker.handlers.records.delete_records import DeleteRecordsHandler
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.delete_records import DeleteRecordsRequest
-from barnabas.protocol.record_batch import RecordBatch
+from barnabas.protocol.records.batch import RecordBatch
 from barnabas.storage.disk.checkpoint import LOG_START_OFFSETS
 from tests.support.nodes.broker_harness import BrokerHarness, FakeRequest, batch, fetched, fill, follow
 

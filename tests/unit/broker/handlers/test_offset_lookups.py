@@ -9,7 +9,7 @@ import pytest
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest
 from barnabas.protocol.messages.offset_for_leader_epoch import OffsetForLeaderEpochRequest
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.builder import BatchBuilder
 from tests.support.nodes.broker_harness import NOW_MS, BrokerHarness, FakeRequest
 
 LATEST, EARLIEST, MAX_TIMESTAMP, EARLIEST_LOCAL, LATEST_TIERED, PENDING_UPLOAD = -1, -2, -3, -4, -5, -6

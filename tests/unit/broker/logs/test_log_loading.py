@@ -12,8 +12,8 @@ from trio.testing import MockClock
 
 from barnabas.broker.logs.deletion import Removals
 from barnabas.broker.logs.loading import LogLoader
-from barnabas.protocol.record_batch import parse_batch
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.batch import parse_batch
+from barnabas.protocol.records.builder import build_batch
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import LogDirectory, format_directory

@@ -6,7 +6,7 @@ import pytest
 
 from barnabas.broker.partitions.refused_batches import RefusedBatches
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.record_batch import RecordBatch
+from barnabas.protocol.records.batch import RecordBatch
 from tests.support.nodes.broker_harness import BrokerHarness, batch, produced
 
 PLACE = ("t", 0)

@@ -11,8 +11,8 @@ from barnabas.broker.produce.schema_ids import record_names
 from barnabas.client.errors import NoRegistryAvailable
 from barnabas.client.schemas.schema import Schema
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.record_batch import Compression
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.batch import Compression
+from barnabas.protocol.records.builder import BatchBuilder
 from tests.support.nodes.broker_harness import BrokerHarness, FakeRequest, batch, fetched, produced, values
 
 ORDER = Schema('{"type":"record","name":"Order","namespace":"shop","fields":[]}')

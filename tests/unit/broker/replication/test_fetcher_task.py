@@ -17,7 +17,7 @@ from barnabas.broker.replication.replica_fetcher import FetchLimits
 from barnabas.broker.replication.replica_fetcher_task import ReplicaFetchers
 from barnabas.metadata.records import PartitionRecord, TopicRecord
 from barnabas.protocol.api_keys import ApiKey
-from barnabas.protocol.record_batch import RecordBatch
+from barnabas.protocol.records.batch import RecordBatch
 from barnabas.server.timers import Timers
 from tests.support.nodes.broker_harness import NOW_MS, BrokerHarness, batch
 from tests.support.nodes.server_harness import ServerHarness

@@ -11,15 +11,15 @@ import pytest
 
 from barnabas.client.groups.subscriptions import encode_assignment
 from barnabas.metadata.records import TopicRecord, encode_record
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.messages.group_metadata_key import GroupMetadataKey
 from barnabas.protocol.messages.group_metadata_value import GroupMetadataValue
 from barnabas.protocol.messages.offset_commit_key import OffsetCommitKey
 from barnabas.protocol.messages.offset_commit_value import OffsetCommitValue
 from barnabas.protocol.messages.transaction_log_key import TransactionLogKey
 from barnabas.protocol.messages.transaction_log_value import TransactionLogValue
-from barnabas.protocol.record_batch import parse_batch
-from barnabas.protocol.record_builder import build_batch, build_end_txn_marker
+from barnabas.protocol.records.batch import parse_batch
+from barnabas.protocol.records.builder import build_batch, build_end_txn_marker
+from barnabas.protocol.records.compression import Compression
 from barnabas.protocol.types import uuid_text
 from barnabas.replicated.records import OFFSETS, TRANSACTIONS
 from barnabas.replicated.records import Record as CoordinatorRecord

@@ -13,7 +13,7 @@ from barnabas.cli.metadata.backup import Backup, losses
 from barnabas.cli.metadata.files import MetadataFiles
 from barnabas.metadata.log_epochs import LogEpochs
 from barnabas.metadata.records import ConfigRecord, MetadataRecord, encode_record
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from barnabas.raft.checkpoint import FIRST, checkpoint_name, encode_checkpoint
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet

@@ -19,9 +19,9 @@ from barnabas.client.producer import CompressionName, Receipt
 from barnabas.client.producer.accumulator import Answer, Batcher, BatcherConfig, Verdict
 from barnabas.client.producer.producer_batch import Batch, InPieces, Written, record_size
 from barnabas.protocol.api_keys import ApiKey
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.record_batch import RecordBatch, parse_batch
+from barnabas.protocol.records.batch import RecordBatch, parse_batch
+from barnabas.protocol.records.compression import Compression
 from tests.support.client.fake_brokers import FakeCluster
 
 TOO_LARGE = Answer(ErrorCode.MESSAGE_TOO_LARGE, message="too large")

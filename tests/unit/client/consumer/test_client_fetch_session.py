@@ -12,7 +12,7 @@ from barnabas.client.consumer.fetch_session import FetchPlan, FetchSession, Part
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from tests.support.client.fake_brokers import FakeCluster, FakePartition
 
 A, B, C = (("t", b"t" * 16, n) for n in range(3))

@@ -11,9 +11,9 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.consumer import Start
 from barnabas.client.errors import BrokerError, ClientClosed, ConfigurationError, UnreadableRecords
 from barnabas.protocol.api_keys import ApiKey
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
+from barnabas.protocol.records.compression import Compression
 from tests.support.client.fake_brokers import FakeCluster, FakePartition
 
 ALL = list(Compression)

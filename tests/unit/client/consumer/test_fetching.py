@@ -11,8 +11,8 @@ from barnabas.client.metadata import ClusterView, Node, PartitionView, TopicView
 from barnabas.client.positions import EpochEnd
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchResponse
-from barnabas.protocol.record_batch import ControlType
-from barnabas.protocol.record_builder import BatchBuilder, build_batch, build_control_batch
+from barnabas.protocol.records.batch import ControlType
+from barnabas.protocol.records.builder import BatchBuilder, build_batch, build_control_batch
 
 ONE, TWO = Node(1, "h1", 9092), Node(2, "h2", 9092)
 Data = FetchResponse.PartitionData

@@ -9,7 +9,7 @@ from trio.testing import MockClock
 from barnabas.client import Consumer, UndecodableRecord
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ConfigurationError
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from tests.support.client.fake_brokers import FakeCluster, FakePartition
 from tests.support.client.fake_group import FakeGroup
 

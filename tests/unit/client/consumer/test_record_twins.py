@@ -8,9 +8,9 @@ from hypothesis import example, given
 from barnabas.client.consumer.record_reader import read_records
 from barnabas.client.positions import ConsumerRecord, Cursor
 from barnabas.client.producer.record_writer import Fields, write_batch
-from barnabas.protocol.compression import Compression
-from barnabas.protocol.record_batch import BATCH_OVERHEAD, CorruptRecords, RecordBatch, parse_batch
-from barnabas.protocol.record_builder import BatchBuilder, build_batch
+from barnabas.protocol.records.batch import BATCH_OVERHEAD, CorruptRecords, RecordBatch, parse_batch
+from barnabas.protocol.records.builder import BatchBuilder, build_batch
+from barnabas.protocol.records.compression import Compression
 
 INT64 = 1 << 63
 fields = st.none() | st.binary(max_size=80) | st.sampled_from([bytes(5000), bytes(20_000)])

@@ -16,7 +16,7 @@ from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from tests.support.client.fake_brokers import FakeCluster
 from tests.support.client.fake_group import FakeGroup
 

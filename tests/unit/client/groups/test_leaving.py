@@ -9,7 +9,7 @@ from trio.testing import MockClock
 from barnabas.client import Consumer
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.group_membership import GroupProtocol
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from tests.support.client.fake_brokers import FakeCluster
 from tests.support.client.fake_group import FakeGroup
 

@@ -12,7 +12,7 @@ from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.client.groups.assignors import Place
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from tests.support.client.fake_brokers import FakeCluster
 from tests.support.client.fake_group import FakeGroup
 

@@ -15,7 +15,7 @@ from barnabas.client.errors import ConfigurationError
 from barnabas.client.groups.committed import CommitFailed
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from tests.support.client.fake_brokers import FakeCluster
 from tests.support.client.fake_group import FakeGroup
 

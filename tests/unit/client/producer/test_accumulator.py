@@ -4,9 +4,9 @@ import pytest
 
 from barnabas.client.errors import BrokerError, ClientClosed, TimedOut
 from barnabas.client.producer.accumulator import Answer, Batch, Batcher, BatcherConfig, Verdict, Written, record_size
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.record_batch import BATCH_OVERHEAD, RecordBatch, parse_batch
+from barnabas.protocol.records.batch import BATCH_OVERHEAD, RecordBatch, parse_batch
+from barnabas.protocol.records.compression import Compression
 
 OK = Answer(ErrorCode.NONE, base_offset=100)
 

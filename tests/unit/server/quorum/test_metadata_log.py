@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.protocol.record_batch import RecordBatch, parse_batch
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.batch import RecordBatch, parse_batch
+from barnabas.protocol.records.builder import build_batch
 from barnabas.protocol.types import METADATA_TOPIC_UUID
 from barnabas.raft.control_records import leader_change_batch
 from barnabas.raft.election_state import ElectionState

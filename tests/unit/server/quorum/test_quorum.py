@@ -13,7 +13,7 @@ from trio.testing import MockClock
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from barnabas.raft.election_state import ElectionState
 from barnabas.raft.roles.observer import Observer
 from barnabas.server.failure import NodeFailure

@@ -11,7 +11,7 @@ from barnabas.protocol import codec
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError
 from barnabas.protocol.message import Message
 from barnabas.protocol.messages import begin_quorum_epoch, end_quorum_epoch, fetch, vote
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from barnabas.protocol.types import METADATA_TOPIC_UUID
 from barnabas.raft import messages as raft
 from barnabas.raft.control_records import leader_change_batch

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.builder import build_batch
 from barnabas.raft.checkpoint import encode_checkpoint
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.trimming import Kept

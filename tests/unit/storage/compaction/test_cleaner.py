@@ -10,8 +10,8 @@ from random import Random
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from barnabas.protocol.compression import Compression
-from barnabas.protocol.record_batch import ControlType, control_type
+from barnabas.protocol.records.batch import ControlType, control_type
+from barnabas.protocol.records.compression import Compression
 from barnabas.storage.producers.state import ProducerStates
 from tests.support.nodes.compaction import (
     AMPLE,

@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from barnabas.protocol.record_batch import CorruptRecords
+from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.storage.compaction.cleaner import Cleaning, CleaningAborted
 from barnabas.storage.compaction.plan import survey
 from barnabas.storage.config import LogConfig

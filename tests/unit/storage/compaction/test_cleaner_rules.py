@@ -6,9 +6,9 @@ import tracemalloc
 
 import pytest
 
-from barnabas.protocol.compression import Compression
-from barnabas.protocol.record_batch import DELETE_HORIZON_FLAG, CorruptRecords, parse_batch
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.batch import DELETE_HORIZON_FLAG, CorruptRecords, parse_batch
+from barnabas.protocol.records.builder import BatchBuilder
+from barnabas.protocol.records.compression import Compression
 from barnabas.storage.compaction.offset_map import OffsetMap
 from barnabas.storage.compaction.records import raw_records
 from barnabas.storage.log import segment_swap

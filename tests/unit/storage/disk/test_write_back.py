@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.protocol.record_batch import parse_batch
-from barnabas.protocol.record_builder import build_batch
+from barnabas.protocol.records.batch import parse_batch
+from barnabas.protocol.records.builder import build_batch
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk import write_back
 from barnabas.storage.disk.real_disk import RealDisk

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from barnabas.protocol.record_batch import RecordBatch
+from barnabas.protocol.records.batch import RecordBatch
 from barnabas.storage.producers.state import ProducerStates
 
 SETTINGS = {"segment_bytes": 400, "index_interval_bytes": 60}

@@ -6,9 +6,9 @@ from random import Random
 
 import pytest
 
-from barnabas.protocol.compression import Compression
-from barnabas.protocol.record_batch import parse_batch
-from barnabas.protocol.record_builder import BatchBuilder
+from barnabas.protocol.records.batch import parse_batch
+from barnabas.protocol.records.builder import BatchBuilder
+from barnabas.protocol.records.compression import Compression
 from barnabas.storage.log.timestamps import earliest, max_timestamp_offset, offset_for_timestamp
 
 SETTINGS = {"segment_bytes": 600, "index_interval_bytes": 120}

@@ -9,10 +9,10 @@ from dataclasses import replace
 import pytest
 from crc32c import crc32c
 
-from barnabas.protocol.compression import Compression
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.record_batch import ControlType, RecordBatch, parse_batch
-from barnabas.protocol.record_builder import build_batch, build_control_batch, build_end_txn_marker
+from barnabas.protocol.records.batch import ControlType, RecordBatch, parse_batch
+from barnabas.protocol.records.builder import build_batch, build_control_batch, build_end_txn_marker
+from barnabas.protocol.records.compression import Compression
 from barnabas.storage.config import LogConfig
 from barnabas.storage.log.validator import ProduceRules, only_batch, validate_batch
 

@@ -11,10 +11,10 @@ from crc32c import crc32c
 from hypothesis import given
 from hypothesis import strategies as st
 
-from barnabas.protocol.compression import Compression, compress, decompress
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.record_batch import BATCH_OVERHEAD, HEADER, RecordBatch, parse_batch
-from barnabas.protocol.record_builder import BatchBuilder, build_batch
+from barnabas.protocol.records.batch import BATCH_OVERHEAD, HEADER, RecordBatch, parse_batch
+from barnabas.protocol.records.builder import BatchBuilder, build_batch
+from barnabas.protocol.records.compression import Compression, compress, decompress
 from barnabas.storage.config import LogConfig
 from barnabas.storage.log.validator import ProduceRules, RecordError, RejectedRecords, only_batch, validate_batch
 

@@ -6,8 +6,8 @@ import pytest
 from crc32c import crc32c
 
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.record_batch import parse_batch
-from barnabas.protocol.record_builder import build_end_txn_marker
+from barnabas.protocol.records.batch import parse_batch
+from barnabas.protocol.records.builder import build_end_txn_marker
 from barnabas.storage.producers.state import BatchMetadata, CorruptSnapshot, ProducerStates
 
 LAST = 2**31 - 1

@@ -10,8 +10,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.record_batch import ControlType, RecordBatch, control_type, iter_batches, parse_batch
-from barnabas.protocol.record_builder import build_end_txn_marker
+from barnabas.protocol.records.batch import ControlType, RecordBatch, control_type, iter_batches, parse_batch
+from barnabas.protocol.records.builder import build_end_txn_marker
 from barnabas.storage.segments.transaction_index import AbortedTransaction
 
 PRODUCERS = 3

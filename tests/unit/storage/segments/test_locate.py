@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.record_batch import iter_batches
+from barnabas.protocol.records.batch import iter_batches
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.real_disk import RealDisk
 from barnabas.storage.log.recovery import open_log

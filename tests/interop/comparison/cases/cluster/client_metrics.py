@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from barnabas.protocol.compression import Compression, compress
 from barnabas.protocol.messages.get_telemetry_subscriptions import (
     GetTelemetrySubscriptionsRequest,
     GetTelemetrySubscriptionsResponse,
 )
 from barnabas.protocol.messages.list_config_resources import ListConfigResourcesRequest
 from barnabas.protocol.messages.push_telemetry import PushTelemetryRequest
+from barnabas.protocol.records.compression import Compression, compress
 from tests.interop.comparison.case import case
 from tests.interop.comparison.requests.configuring import (
     APPEND,

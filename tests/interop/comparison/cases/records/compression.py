@@ -6,7 +6,7 @@ import gzip
 
 import cramjam
 
-from barnabas.protocol.record_batch import Compression
+from barnabas.protocol.records.batch import Compression
 from tests.interop.comparison.case import case
 from tests.interop.comparison.requests.build import Header, batch, patched, produce, with_body
 from tests.interop.comparison.requests.producing import ABC, look, tell

@@ -6,7 +6,7 @@ import time
 from typing import Any
 
 from barnabas.protocol.messages.fetch import FetchRequest
-from barnabas.protocol.record_batch import Compression
+from barnabas.protocol.records.batch import Compression
 from tests.interop.comparison.case import case
 from tests.interop.comparison.requests.build import NO_TOPIC, TIME, UNKNOWN_ID, batch, fetch, produce, wanted
 from tests.interop.comparison.talk import Talk, Topic

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest
 from barnabas.protocol.messages.offset_for_leader_epoch import OffsetForLeaderEpochRequest
-from barnabas.protocol.record_batch import Compression
+from barnabas.protocol.records.batch import Compression
 from tests.interop.comparison.case import case
 from tests.interop.comparison.requests.build import TIME, batch, list_offsets, produce
 from tests.interop.comparison.talk import Talk, Topic

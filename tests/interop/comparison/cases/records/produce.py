@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 
 from barnabas.protocol.messages.produce import ProduceRequest
-from barnabas.protocol.record_batch import Compression
-from barnabas.protocol.record_builder import BatchBuilder, build_end_txn_marker
+from barnabas.protocol.records.batch import Compression
+from barnabas.protocol.records.builder import BatchBuilder, build_end_txn_marker
 from tests.interop.comparison.case import case
 from tests.interop.comparison.requests.build import (
     NO_TOPIC,

@@ -10,9 +10,9 @@ from __future__ import annotations
 import struct
 from typing import TYPE_CHECKING
 
-from barnabas.protocol.compression import Compression, compress
 from barnabas.protocol.errors import LocalProtocolError
-from barnabas.protocol.record_batch import (
+from barnabas.protocol.records import loops
+from barnabas.protocol.records.batch import (
     BATCH_OVERHEAD,
     CONTROL_FLAG,
     CRC_OFFSET,
@@ -30,7 +30,7 @@ from barnabas.protocol.record_batch import (
     ControlType,
     checksum,
 )
-from barnabas.protocol.records import codec
+from barnabas.protocol.records.compression import Compression, compress
 from barnabas.protocol.records.twin import write_record
 from barnabas.protocol.types import Buffer
 
@@ -211,7 +211,7 @@ def build_from_columns(
     transactional: bool = False,
 ) -> bytearray:
     """One batch at offsets 0, 1, ... The columns have one entry for each record, and there must be at least one."""
-    body = codec.encode(tuple(timestamps), tuple(keys), tuple(values), tuple(headers), timestamps[0])
+    body = loops.encode(tuple(timestamps), tuple(keys), tuple(values), tuple(headers), timestamps[0])
     return assemble_batch(
         compress(compression, body) if compression else body,
         attributes=compression | (TRANSACTIONAL_FLAG if transactional else 0),

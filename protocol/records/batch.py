@@ -20,15 +20,15 @@ from enum import IntEnum
 from itertools import chain
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from barnabas.protocol.compression import (
+from barnabas.protocol.records import loops
+from barnabas.protocol.records.compression import (
     Compression,
     CorruptRecords,
     DecompressionLimitExceeded,
     UnsupportedCompression,
     decompress,
 )
-from barnabas.protocol.crc32c import crc32c
-from barnabas.protocol.records import codec
+from barnabas.protocol.records.crc32c import crc32c
 from barnabas.protocol.types import Buffer
 
 if TYPE_CHECKING:
@@ -303,7 +303,7 @@ class RecordBatch:
         They are decompressed at once, to at most `max_bytes`. A damaged record raises CorruptRecords, after the records
         before it.
         """
-        return self._portions(codec.decode, self.payload(max_bytes) if self._has_payload() else b"")
+        return self._portions(loops.decode, self.payload(max_bytes) if self._has_payload() else b"")
 
     def outlines(self, payload: Buffer | None = None) -> Iterator[Outline]:
         """Like `columns`, but cheaper: lists of offsets, timestamps, keys, and whether each record is a tombstone.
@@ -312,7 +312,7 @@ class RecordBatch:
         """
         if payload is None:
             payload = self.payload() if self._has_payload() else b""
-        return self._portions(codec.outline, payload)
+        return self._portions(loops.outline, payload)
 
     def _has_payload(self) -> bool:
         # Compaction leaves an empty batch to keep its producer's sequence number. It may still name a codec.
