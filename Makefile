@@ -3,7 +3,7 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 PACKAGES := $(filter-out __pycache__,$(patsubst src/barnabas/%/,%,$(wildcard src/barnabas/*/)))
-SOURCES := $(PACKAGES) tests bench deploy
+SOURCES := $(PACKAGES) tests bench deploy docgen
 # pip does not compile an editable install. If Python may not write bytecode, each start would then compile everything.
 COMPILE = $(BIN)/python -m compileall -q $(SOURCES)
 
@@ -64,14 +64,16 @@ format: $(VENV)/installed-dev
 	$(BIN)/ruff format $(SOURCES)
 	$(BIN)/ruff check --fix $(SOURCES)
 
-docs: $(VENV)/installed-dev
-	$(BIN)/python tests/support/file_map.py
+# Writes the manual's generated pages, and builds its site into build/site. A broken link or anchor fails.
+docs: $(VENV)/installed-docs
+	$(BIN)/python -m docgen
+	$(BIN)/zensical build --strict --clean
 
 messages: $(VENV)/installed-dev
 	$(BIN)/python -m barnabas.protocol.generate
 
 clean:
-	rm -rf $(VENV) .barnabas build dist *.egg-info src/*.egg-info .mypy_cache .ruff_cache .hypothesis .import_linter_cache
+	rm -rf $(VENV) .barnabas .cache build dist *.egg-info src/*.egg-info .mypy_cache .ruff_cache .hypothesis .import_linter_cache
 	find . -name __pycache__ -prune -exec rm -rf {} +
 
 $(VENV)/bin/python:
@@ -87,3 +89,7 @@ $(VENV)/installed-dev: pyproject.toml | $(VENV)/bin/python
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '.[dev]'
 	$(COMPILE)
 	touch $@ $(VENV)/installed
+
+$(VENV)/installed-docs: $(VENV)/installed-dev
+	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '.[docs]'
+	touch $@

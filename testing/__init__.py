@@ -62,7 +62,8 @@ def embedded(
         directory: the data directory. The default is a temporary one, which is removed at the end. Writes to it are not
             synced to disk.
         port: the broker's port. 0 chooses a free one.
-        settings, overrides: two names for the settings of both nodes, under Kafka's names.
+        settings: the settings of both nodes, under Kafka's names.
+        overrides: another name for `settings`.
         secure: encrypt all connections, and require a password from clients. The block then gets a `ClientAccess`,
             which has the settings for each client: `Producer(access.bootstrap, **access.barnabas)`.
 
@@ -103,7 +104,8 @@ def kafka(
         topics: topics to create: names, or a dict with their numbers of partitions or the arguments of `create_topic`.
         brokers: one broker runs in this process, and more run in processes of their own.
         secure: encrypt all connections, and require a password from clients. `Kafka.access` has their settings.
-        settings, overrides: two names for the settings of all nodes, under Kafka's names.
+        settings: the settings of all nodes, under Kafka's names.
+        overrides: another name for `settings`.
         directory: the directory for the data. By default a temporary one, which is removed at the end.
         kafka_version: a release of Apache Kafka to `pretend`.
     """
@@ -162,7 +164,8 @@ def cluster(
         controllers: the number of controllers.
         directory: the directory for all files. By default a temporary one, which is removed at the end.
         base_port: the first broker's port (see `barnabas dev`). By default a free range is chosen.
-        settings, overrides: two names for the settings of all nodes, under Kafka's names.
+        settings: the settings of all nodes, under Kafka's names.
+        overrides: another name for `settings`.
         secure: encrypt all connections, and require a password from clients. `Cluster.access` has their settings.
         ready_timeout: the seconds that all nodes have to become ready.
 

@@ -50,10 +50,12 @@ class ClusterNode:
 
     @property
     def name(self) -> str:
+        """The role and the id, as in `broker-1`."""
         return f"{self.role}-{self.id}"
 
     @property
     def http_port(self) -> int:
+        """The port on which the node serves health, status and metrics."""
         return int(self.http.rpartition(":")[2])
 
     @property
@@ -152,10 +154,12 @@ class Cluster:
 
     @property
     def brokers(self) -> list[ClusterNode]:
+        """The brokers, including those that are not running."""
         return [node for node in self.nodes if node.role == "broker"]
 
     @property
     def controllers(self) -> list[ClusterNode]:
+        """The controllers, including those that are not running."""
         return [node for node in self.nodes if node.role == "controller"]
 
     def revive(self) -> None:

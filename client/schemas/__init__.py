@@ -29,6 +29,9 @@ _HOMES: Final = {
     "SchemaRegistry": "rest",
 }
 
+if not TYPE_CHECKING:
+    __all__ = list(_HOMES)
+
 
 def __getattr__(name: str) -> object:
     home = _HOMES.get(name)

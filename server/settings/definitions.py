@@ -31,12 +31,14 @@ class Definition:
     """One setting.
 
     `valid` is Kafka's text for the legal values, or None or "" if all are. `default` is None if there is none.
+    `meaning` explains a setting that Kafka lacks, in Markdown for docs/reference/node-settings.md.
     """
 
     name: str
     type: str
     default: Value
     valid: str | None
+    meaning: str = ""
 
     @property
     def secret(self) -> bool:
@@ -96,7 +98,11 @@ def _read(name: str) -> Any:
 def _load(name: str, limits: Mapping[str, str | None]) -> dict[str, Definition]:
     return {
         entry["name"]: Definition(
-            entry["name"], entry["type"], _default(entry), limits.get(entry["name"], entry["valid"])
+            entry["name"],
+            entry["type"],
+            _default(entry),
+            limits.get(entry["name"], entry["valid"]),
+            entry.get("meaning", ""),
         )
         for entry in _read(name)
     }

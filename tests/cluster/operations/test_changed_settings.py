@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from docgen.pages import GENERATED
 
 from barnabas.client.admin import BROKER
 from barnabas.client.blocking import Admin
@@ -20,7 +21,8 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.cluster
 
-DOCS = "\n".join(page.read_text() for page in sorted((Path(__file__).parents[3] / "docs").rglob("*.md")))
+PAGES = [page for page in sorted((Path(__file__).parents[3] / "docs").rglob("*.md")) if page not in GENERATED]
+DOCS = "\n".join(page.read_text() for page in PAGES)
 NAMED = set(re.findall(r"`([a-z][a-z0-9]*(?:\.[a-z0-9]+)+)(?:=[^`]*)?`", DOCS))
 OF_KAFKA = (Path(__file__).parent / "kafka_dynamic_settings.txt").read_text().split()
 """`DynamicBrokerConfig.ALL_DYNAMIC_CONFIGS` of Apache Kafka 4.4.0."""

@@ -1,0 +1,19 @@
+"""The generated files, each with the function that returns its text."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Final
+
+from docgen import DOCS, commands, file_map, navigation, python_api, settings
+
+GENERATED: Final[Mapping[Path, Callable[[], str]]] = {
+    DOCS / "reference" / "commands.md": commands.page,
+    DOCS / "reference" / "node-settings.md": settings.node_page,
+    DOCS / "reference" / "topic-settings.md": settings.topic_page,
+    DOCS / "reference" / "group-settings.md": settings.group_page,
+    **{DOCS / "reference" / "python" / each.file: each.text for each in python_api.PAGES},
+    DOCS / "internals" / "files.md": file_map.page,
+    navigation.CONFIG: navigation.config,
+}

@@ -1,0 +1,143 @@
+"""The reference of the Python API.
+
+Each page has a table of its classes, methods and functions, which also reads well in the repository. Below the table
+stand `:::` lines, which mkdocstrings replaces on the site with signatures and whole docstrings.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+from types import ModuleType
+from typing import Any, Final
+
+from barnabas import client, testing
+from barnabas.client import admin, blocking, schemas
+from barnabas.client.admin.delegation_tokens import DelegationToken
+from barnabas.client.admin_types import ClockReading, GroupMember, LogDirectoryDescription, SetAsideLog
+from barnabas.client.metadata import Node, PartitionView
+from barnabas.client.offsets import ListedOffset
+from barnabas.client.producer.receipts import Receipt
+from barnabas.client.security import SecuritySettings
+from barnabas.local.in_thread import EmbeddedError
+from barnabas.local.secure.access import ClientAccess
+from barnabas.testing import containers
+from barnabas.testing.errors import ClusterError
+from barnabas.testing.processes import Cluster, ClusterNode
+from barnabas.testing.running import Kafka
+from docgen import markdown
+
+_DETAILS: Final = """\
+The site that `make docs` builds shows the signature and the full description of each name below. So does Python's
+`help()`."""
+
+
+@dataclass(frozen=True)
+class Page:
+    """The page of one module. `objects` are its classes and functions by dotted path, in the order of the page."""
+
+    file: str
+    module: ModuleType
+    introduction: str
+    objects: Mapping[str, Any]
+
+    def text(self) -> str:
+        rows = [
+            [f"[{markdown.code(name)}](#{path})", markdown.first_sentence(inspect.getdoc(value) or "")]
+            for name, path, value in self.entries()
+        ]
+        return markdown.page(
+            self.module.__name__,
+            "the docstrings",
+            self.introduction,
+            markdown.table(["name", "summary"], rows),
+            _DETAILS,
+            *(f"::: {path}" for path in self.objects),
+        )
+
+    def entries(self) -> Iterator[tuple[str, str, Any]]:
+        """Each class, function, method and property on the page: its short name, its path, and the object."""
+        for path, value in self.objects.items():
+            yield value.__name__, path, value
+            if inspect.isclass(value) and not issubclass(value, BaseException):
+                for name, member in _members(value).items():
+                    yield f"{value.__name__}.{name}", f"{path}.{name}", member
+
+
+def _members(cls: type) -> dict[str, Any]:
+    """The public methods and properties of a class and its bases, in the order of the source."""
+    names = [name for base in cls.__mro__ if base.__module__.startswith("barnabas.") for name in vars(base)]
+    members = {name: getattr(cls, name) for name in names if not name.startswith("_")}
+    return {
+        name: member
+        for name, member in members.items()
+        if inspect.isfunction(member) or inspect.ismethod(member) or isinstance(member, property | cached_property)
+    }
+
+
+def _named(module: ModuleType, *names: str) -> dict[str, Any]:
+    """These classes and functions under the module's path. Constants are left out."""
+    return {f"{module.__name__}.{name}": value for name in names if callable(value := getattr(module, name))}
+
+
+def _unexported(*classes: type) -> dict[str, Any]:
+    """Classes that users get as results, and need not import."""
+    return {f"{cls.__module__}.{cls.__name__}": cls for cls in classes}
+
+
+_ACLS: Final = [name for name in client.__all__ if name.startswith("Acl")]
+_OF_CLIENT: Final = [name for name in client.__all__ if name not in (*admin.__all__, *_ACLS)]
+_ERRORS: Final = [name for name in _OF_CLIENT if issubclass(getattr(client, name), BaseException)]
+
+PAGES: Final = (
+    Page(
+        "client.md",
+        client,
+        "The producer and the consumer for trio, and the errors of all clients.\n"
+        "[The client library](../../applications/client.md) has examples.",
+        {
+            **_named(client, "Producer", "Consumer", *(name for name in _OF_CLIENT if name not in _ERRORS)),
+            **_unexported(Receipt, SecuritySettings),
+            **_named(client, "ClientError", *_ERRORS),
+        },
+    ),
+    Page(
+        "admin.md",
+        admin,
+        "The admin client, with its arguments and results. Import the `Acl` classes from `barnabas.client`.\n"
+        "[Administer from Python](../../applications/admin.md) has examples.",
+        {
+            **_named(admin, *admin.__all__),
+            **_named(client, *_ACLS),
+            **_unexported(ClockReading, DelegationToken, GroupMember, ListedOffset, LogDirectoryDescription),
+            **_unexported(Node, PartitionView, SetAsideLog),
+        },
+    ),
+    Page(
+        "blocking.md",
+        blocking,
+        "The clients for synchronous code. Their arguments, results and errors are those of the\n"
+        "[trio clients](client.md). [Without trio](../../applications/client.md#without-trio) has examples.",
+        _named(blocking, "Producer", "Consumer", "Admin", "Receipt"),
+    ),
+    Page(
+        "schemas.md",
+        schemas,
+        "The client of a schema registry, and the serializers that use it.\n"
+        "[The schema registry](../../applications/schema-registry.md#from-python) has examples.",
+        _named(schemas, "SchemaRegistry", *schemas.__all__),
+    ),
+    Page(
+        "testing.md",
+        testing,
+        "Clusters for tests. The pytest fixture `barnabas` is a `Kafka`.\n"
+        "[Test your application](../../applications/testing.md) has examples.",
+        {
+            **_named(testing, *testing.__all__),
+            **_unexported(Kafka, Cluster, ClusterNode, ClientAccess, ClusterError, EmbeddedError),
+            **_named(containers, "KafkaContainer", "RedpandaContainer"),
+        },
+    ),
+)

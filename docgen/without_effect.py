@@ -1,0 +1,78 @@
+"""The settings of Apache Kafka that Barnabas accepts but does not act on, with the reasons.
+
+A test compares these lists with the settings that nodes read. Remove a line when you add its feature.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from fnmatch import fnmatchcase
+from typing import Final
+
+from barnabas.broker.reconfiguration import WITHOUT_EFFECT
+from barnabas.metadata.topic_configs import topic_configs
+
+_NO_SHARE_GROUPS: Final = "Barnabas has no share groups"
+_NO_STREAMS_GROUPS: Final = "Barnabas has no streams groups"
+_NO_TIERED_STORAGE: Final = "Barnabas has no tiered storage"
+_JAVA: Final = "Barnabas cannot run Java classes, so a node with such a class does not start"
+_NOT_TUNABLE: Final = "Barnabas does not have this tuning option"
+
+OF_NODES: Final[Mapping[str, tuple[str, ...]]] = {
+    _NO_SHARE_GROUPS: ("group.share.*", "share.*"),
+    _NO_STREAMS_GROUPS: ("group.streams.*",),
+    _NO_TIERED_STORAGE: ("remote.*", "log.local.*", "log.remote.*"),
+    _JAVA: ("*.policy.class.name", "client.quota.callback.class", "security.providers"),
+    "a node cannot get tokens with an assertion, so it does not start with another value": (
+        "sasl.oauthbearer.assertion.*",
+    ),
+    "Barnabas serves its metrics at /metrics": ("kafka.metrics.*", "metrics.*"),
+    "Barnabas has no two-phase commit": ("transaction.two.phase.commit.enable",),
+    "the operating system sizes the sockets' buffers": ("*socket.*.buffer.bytes",),
+    _NOT_TUNABLE: (
+        "*.append.linger.ms",
+        "*.purgatory.purge.interval.requests",
+        "*replication.quota.window.*",
+        "controller.quorum.fetch.*max.bytes",
+        "group.coordinator.*threads",
+        "log.flush.*offset.checkpoint.interval.ms",
+        "log.preallocate",
+        "log.segment.delete.delay.ms",
+        "metadata.max.idle.interval.ms",
+        "num.replica.alter.log.dirs.threads",
+        "queued.max.requests",
+        "socket.connection.setup.*",
+    ),
+}
+OF_TOPICS: Final[Mapping[str, tuple[str, ...]]] = {
+    _NO_SHARE_GROUPS: ("errors.deadletterqueue.*",),
+    f"{_NO_TIERED_STORAGE}, and refuses `true`": ("remote.storage.enable",),
+    _NO_TIERED_STORAGE: ("local.retention.*", "remote.*"),
+}
+OF_GROUPS: Final[Mapping[str, tuple[str, ...]]] = {
+    _NO_SHARE_GROUPS: ("share.*", "errors.deadletterqueue.*"),
+    _NO_STREAMS_GROUPS: ("streams.*",),
+}
+
+ONLY_AT_START: Final = frozenset({"num.recovery.threads.per.data.dir"})
+"""A running broker accepts a change of these without effect, but it does read them from its file."""
+
+
+def of_node(name: str) -> str | None:
+    """Why this setting of a node has no effect. None if it has one."""
+    return None if name in ONLY_AT_START else WITHOUT_EFFECT.get(name) or _reason(name, OF_NODES)
+
+
+def of_topic(name: str) -> str | None:
+    """Why this setting of a topic has no effect. None if it has one."""
+    synonyms = topic_configs()[name].synonyms
+    return _reason(name, OF_TOPICS) or (of_node(synonyms[0][0]) if synonyms else None)
+
+
+def of_group(name: str) -> str | None:
+    """Why this setting of a group has no effect. None if it has one."""
+    return _reason(name, OF_GROUPS)
+
+
+def _reason(name: str, reasons: Mapping[str, tuple[str, ...]]) -> str | None:
+    return next((why for why, patterns in reasons.items() if any(fnmatchcase(name, each) for each in patterns)), None)

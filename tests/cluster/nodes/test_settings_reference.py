@@ -1,0 +1,54 @@
+"""The reference says that a setting takes effect exactly if nodes read it."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import fields
+
+import pytest
+from docgen import ROOT, without_effect
+
+from barnabas.metadata.topic_configs import topic_configs
+from barnabas.server.settings.definitions import node_definitions
+from barnabas.server.settings.settings import Settings
+from barnabas.storage.config import LogConfig
+from barnabas.testing import embedded
+
+pytestmark = pytest.mark.cluster
+
+IGNORED = {name for name in node_definitions() if without_effect.of_node(name)}
+
+
+@pytest.fixture(scope="module")
+def read_at_start():
+    names, value = set(), Settings.value
+
+    def recording(self, name):
+        names.add(name)
+        return value(self, name)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Settings, "value", recording)
+        with embedded():
+            return names
+
+
+def test_nodes_do_not_read_settings_without_effect(read_at_start):
+    assert IGNORED & read_at_start == set()
+
+
+def test_nodes_read_all_other_settings(read_at_start):
+    """Some are read only for a login, for TLS or with the first request. The source must then name them."""
+    files = [
+        path for folder in ("broker", "controller", "server", "client/tls") for path in (ROOT / folder).rglob("*.py")
+    ]
+    named = {name for path in files for name in re.findall(r'"([a-z0-9.]+)"', path.read_text(encoding="utf-8"))}
+    put_together = {f"sasl.oauthbearer.allow.unverified.{what}" for what in ("audience", "issuer")}
+    assert node_definitions().keys() - IGNORED - read_at_start - named == put_together
+
+
+def test_the_topic_settings_that_take_effect():
+    of_logs = {field.name.replace("_", ".") for field in fields(LogConfig)}
+    others = {f"{side}.replication.throttled.replicas" for side in ("leader", "follower")}
+    others.add("unclean.leader.election.enable")
+    assert {name for name in topic_configs() if not without_effect.of_topic(name)} == of_logs | others
