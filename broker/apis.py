@@ -9,7 +9,7 @@ from barnabas.broker.client_metrics.service import ClientMetrics
 from barnabas.broker.handlers.records import fetch, list_offsets, produce  # noqa: F401 - needed soon
 from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.parts import BrokerParts
-from barnabas.metadata.features import KRAFT_VERSION, SUPPORTED
+from barnabas.metadata.features import KRAFT_VERSION, SUPPORTED, supported_features
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.server.authorization.setup import permission_guard
 from barnabas.server.requests.dispatch import ApiTable, Features, register_handlers
@@ -27,7 +27,7 @@ def serve(table: ApiTable, parts: BrokerParts) -> None:
     transactions, without a connection.
     """
     cache = parts.cache
-    guard = permission_guard(parts.settings, "broker", lambda: cache.image, lambda: cache.is_current, parts.audit)
+    guard = permission_guard(parts.settings, "broker", parts.image, lambda: cache.is_current, parts.audit)
     register_handlers(table, "broker", parts, guard)
 
     def write_markers(body: WriteTxnMarkersRequest, reply: Callable[[WriteTxnMarkersResponse], None]) -> None:
@@ -42,11 +42,6 @@ def serve(table: ApiTable, parts: BrokerParts) -> None:
 
     parts.transactions.sender.write_here = write_markers
     parts.transactions.questions.ask_here = add_partitions
-
-
-def supported_features() -> dict[str, tuple[int, int]]:
-    """The features that this release knows: name -> (lowest, highest) level."""
-    return {name: (feature.min_supported, feature.max_supported) for name, feature in SUPPORTED.items()}
 
 
 def features(cache: MetadataCache, clients: ClientMetrics) -> Callable[[], Features]:

@@ -1,53 +1,52 @@
-"""The parts of a broker that its handlers use."""
+"""The features of a broker, one line each. Handlers get them from here."""
 
 from __future__ import annotations
 
-import random
-from collections.abc import Callable
-from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import Final
+
+import trio
 
 from barnabas.broker.channels.forwarding import Forwarder
-from barnabas.broker.client_metrics.service import ClientMetrics
-from barnabas.broker.coordinators.coordinators import Coordinators
-from barnabas.broker.dynamic_config import ConfigView
+from barnabas.broker.cleanup.wiring import wire_cleanup
+from barnabas.broker.client_metrics.wiring import wire_client_metrics
+from barnabas.broker.context import BrokerContext
 from barnabas.broker.groups.late_requests import LateRequests
-from barnabas.broker.log_dirs.replica_moves import ReplicaMoves
-from barnabas.broker.metadata.cache import MetadataCache
-from barnabas.broker.produce.schema_validation import SchemaChecks
-from barnabas.broker.replicas.replica_manager import ReplicaManager
+from barnabas.broker.groups.wiring import wire_groups
+from barnabas.broker.log_directories import LogDirectories
+from barnabas.broker.log_dirs.wiring import LogDirs
+from barnabas.broker.produce.schema_validation import schema_checks
+from barnabas.broker.replication.wiring import Replication
 from barnabas.broker.topics.auto_creation import AutoTopicCreation
 from barnabas.broker.transactions.wiring import Transactions
-from barnabas.server.environment import Threads
-from barnabas.server.requests.dispatch import Request
+from barnabas.server.authorization.setup import audit_log
+from barnabas.server.environment import Environment
+from barnabas.server.monitoring.metrics import Metrics
+from barnabas.server.quorum.driver import Quorum
+from barnabas.server.quorum.metadata_log import MetadataLog
 from barnabas.server.settings.settings import Settings
 
-if TYPE_CHECKING:
-    from barnabas.replicated.groups.machine import GroupCoordinator
-    from barnabas.server.audit.log import AuditLog
 
+class BrokerParts(BrokerContext):
+    """The context with all features. Each feature sees only the context, and the features that its line names."""
 
-@dataclass(frozen=True, slots=True)
-class BrokerParts:
-    """`spawn` runs an async function in the background. For `metadata_log` see `FetchHandler`."""
-
-    settings: Settings
-    cluster_id: str
-    cache: MetadataCache
-    config_view: ConfigView
-    replicas: ReplicaManager
-    moves: ReplicaMoves
-    forwarder: Forwarder
-    topic_creation: AutoTopicCreation
-    groups: Coordinators[GroupCoordinator]
-    late_requests: LateRequests
-    transactions: Transactions
-    schema_checks: SchemaChecks | None
-    client_metrics: ClientMetrics
-    lost_leaders: Callable[[], frozenset[int]]
-    turns_away: Callable[[Request], bool]
-    metadata_log: Callable[[Request], bool]
-    rng: random.Random
-    spawn: Callable[..., None]
-    threads: Threads
-    audit: AuditLog | None = None
+    def __init__(
+        self,
+        settings: Settings,
+        environment: Environment,
+        directories: LogDirectories,
+        metadata: MetadataLog | Quorum,
+        metrics: Metrics,
+        nursery: trio.Nursery,
+    ) -> None:
+        super().__init__(settings, environment, directories, metadata, metrics, nursery)
+        self.replication: Final = Replication(self)
+        self.cleaner: Final = wire_cleanup(self)
+        self.log_dirs: Final = LogDirs(self)
+        self.groups: Final = wire_groups(self)
+        self.late_requests: Final = LateRequests(self.groups)
+        self.transactions: Final = Transactions(self, self.groups)
+        self.client_metrics: Final = wire_client_metrics(self)
+        self.schema_checks: Final = schema_checks(settings, environment.network, self.rng, self.spawn)
+        self.audit: Final = audit_log(settings, self.environment, "broker", self.image)
+        self.forwarder: Final = Forwarder(self.controller, lambda: self.rng.randbytes(16))
+        self.topic_creation: Final = AutoTopicCreation(self.forwarder, self.spawn, settings, self.cache, self.audit)

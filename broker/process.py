@@ -13,6 +13,7 @@ import trio
 from barnabas.broker.broker import Broker
 from barnabas.broker.handle import BrokerHandle
 from barnabas.broker.log_directories import LogDirectories
+from barnabas.broker.parts import BrokerParts
 from barnabas.server.environment import Environment, MovableClock
 from barnabas.server.failure import NodeFailure, cause_of
 from barnabas.server.monitoring.metrics import Metrics
@@ -51,7 +52,7 @@ async def run_broker(
     try:
         source = _own_copy(settings, environment, directories) if controller is None else controller(directories)
         async with source as metadata, trio.open_nursery() as nursery:
-            broker = Broker(settings, environment, directories, metadata, metrics or Metrics(), nursery)
+            broker = Broker(BrokerParts(settings, environment, directories, metadata, metrics or Metrics(), nursery))
             await broker.run(stop or StopRequest(), task_status)
             nursery.cancel_scope.cancel()
         await broker.make_durable()

@@ -115,3 +115,8 @@ class FeaturesDelta:
             return self.image
         levels = {**self.image.levels, **self.changed}
         return FeaturesImage(Map({name: level for name, level in levels.items() if level > 0}))
+
+
+def supported_features() -> dict[str, tuple[int, int]]:
+    """The features that this release knows: name -> (lowest, highest) level."""
+    return {name: (feature.min_supported, feature.max_supported) for name, feature in SUPPORTED.items()}

@@ -1,4 +1,4 @@
-"""Counts the work of compaction on this broker; `broker/metrics/compaction.py` shows it."""
+"""Counts the work of compaction on this broker; `broker/cleanup/metrics.py` shows it."""
 
 from __future__ import annotations
 

@@ -179,9 +179,13 @@ class LifecycleDriver:
         self.core.log_dir_returned(directory_id, trio.current_time())
         self._wake()
 
+    def listens_at(self, listeners: Sequence[ListenerAddress]) -> None:
+        """The next registration names these addresses."""
+        self._identity = replace(self._identity, listeners=listeners)
+
     def addresses_changed(self, listeners: Sequence[ListenerAddress]) -> None:
         """The broker is reached at these addresses now."""
-        self._identity = replace(self._identity, listeners=listeners)
+        self.listens_at(listeners)
         self.core.addresses_changed(trio.current_time())
         self._wake()
 

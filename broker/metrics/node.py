@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
+from barnabas.broker.context import BrokerContext
 from barnabas.broker.lifecycle.heartbeats import BrokerLifecycle, BrokerState
 from barnabas.broker.log_dirs.assignments import DirectoryAssignments
 from barnabas.broker.logs.loading import LoadProgress
 from barnabas.broker.metadata.cache import MetadataCache
-from barnabas.broker.metadata.relay import MetadataRelay
-from barnabas.broker.replicas.replica_manager import ReplicaManager
 from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.monitoring.unusable_settings import add_unusable_settings_metric, unusable_settings
 from barnabas.server.quorum.driver import Quorum
@@ -19,27 +16,16 @@ from barnabas.server.requests.dispatch import ApiTable
 class BrokerStatus:
     """Reads the state of the broker's parts on demand."""
 
-    def __init__(
-        self,
-        broker_id: int,
-        lifecycle: BrokerLifecycle,
-        cache: MetadataCache,
-        replicas: ReplicaManager,
-        loading: LoadProgress,
-        table: ApiTable,
-        relay: MetadataRelay,
-        quorum: Quorum,
-    ) -> None:
-        self._broker_id = broker_id
-        self._lifecycle = lifecycle
-        self._cache = cache
-        self._replicas = replicas
+    def __init__(self, context: BrokerContext, loading: LoadProgress, table: ApiTable) -> None:
+        self._broker_id = context.broker_id
+        self._lifecycle = context.lifecycle
+        self._heartbeats = context.heartbeats
+        self._cache = context.cache
+        self._replicas = context.replicas
+        self._relay = context.relay
+        self._quorum = context.quorum
         self._loading = loading
         self._table = table
-        self._relay = relay
-        self._quorum = quorum
-        self.heartbeat_troubles: Callable[[], str] = str
-        """Why the controller does not answer this broker's registration."""
 
     def missing(self) -> list[str]:
         """The reason why the broker is not ready yet. Empty if it is ready."""
@@ -62,7 +48,7 @@ class BrokerStatus:
         if state >= BrokerState.PENDING_CONTROLLED_SHUTDOWN:
             return ["the broker is shutting down"]
         if self._lifecycle.broker_epoch < 0:
-            troubles = self._quorum.troubles() or self.heartbeat_troubles()
+            troubles = self._quorum.troubles() or self._heartbeats.troubles()
             return ["registration with the controller" + (f"; {troubles}" if troubles else "")]
         if state is BrokerState.STARTING:
             return [f"the cluster's metadata (at offset {self._cache.image.offset})"]

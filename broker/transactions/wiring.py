@@ -7,11 +7,14 @@ leaders. The state machine is imported when it is first needed.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from barnabas.broker.context import BrokerContext
 from barnabas.broker.coordinators.coordinators import Coordinators
 from barnabas.broker.coordinators.kinds import transaction_kind
+from barnabas.broker.produce.producer_ids import ProducerIds
+from barnabas.broker.reconfiguration import VERIFICATION, named
 from barnabas.broker.transactions.marker_sender import MarkerSender
 from barnabas.broker.transactions.verification import TransactionVerification, VerificationConfig
 from barnabas.broker.transactions.verification_requests import TransactionQuestions
@@ -21,10 +24,6 @@ from barnabas.replicated.runtime import Result
 from barnabas.replicated.transactions.marker_queue import NO_LEADER
 
 if TYPE_CHECKING:
-    from barnabas.broker.channels.peer_channels import PeerChannels
-    from barnabas.broker.metadata.cache import MetadataCache
-    from barnabas.broker.produce.producer_ids import ProducerIds
-    from barnabas.broker.replicas.replica_manager import ReplicaManager
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
     from barnabas.replicated.answers import Waiter
@@ -32,33 +31,18 @@ if TYPE_CHECKING:
     from barnabas.replicated.records import TransactionEnd
     from barnabas.replicated.transactions.machine import TransactionCoordinator
     from barnabas.replicated.transactions.marker_order import MarkerOrder
-    from barnabas.server.environment import Threads
-    from barnabas.server.settings.settings import Settings
 
 
 class Transactions:
     """See the module's text."""
 
-    def __init__(
-        self,
-        settings: Settings,
-        cache: MetadataCache,
-        replicas: ReplicaManager,
-        groups: Coordinators[GroupCoordinator],
-        peers: PeerChannels,
-        producer_ids: ProducerIds,
-        *,
-        spawn: Callable[..., None],
-        threads: Threads,
-    ) -> None:
-        """`spawn` runs an async function in the background.
-
-        Set `sender.write_here` and `questions.ask_here` before use. They are handlers of this broker.
-        """
+    def __init__(self, context: BrokerContext, groups: Coordinators[GroupCoordinator]) -> None:
+        """Set `sender.write_here` and `questions.ask_here` before use. They are handlers of this broker."""
+        settings, cache, replicas, spawn = context.settings, context.cache, context.replicas, context.spawn
+        broker_id, peers = context.broker_id, context.channels_to_brokers("transactions")
         self._cache: Final = cache
         self._groups: Final = groups
-        self.producer_ids: Final = producer_ids
-        broker_id = replicas.config.broker_id
+        self.producer_ids: Final = ProducerIds(context.controller, broker_id, context.broker_epoch, spawn)
         self.sender: Final = MarkerSender(
             broker_id,
             self._leader_of,
@@ -74,11 +58,11 @@ class Transactions:
                 settings,
                 self.sender,
                 lambda: cache.image.features.level(TRANSACTION_VERSION),
-                producer_ids.take,
+                self.producer_ids.take,
             ),
             replicas,
             spawn=spawn,
-            threads=threads,
+            threads=context.threads,
         )
         self.questions: Final = TransactionQuestions(
             broker_id, self._coordinator_of, peers, background=replicas.background, spawn=spawn
@@ -86,7 +70,7 @@ class Transactions:
         self.verification: Final = TransactionVerification(
             self.questions,
             VerificationConfig(
-                enabled=settings.bool("transaction.partition.verification.enable"),
+                enabled=settings.bool(VERIFICATION),
                 retry_backoff=settings.seconds("add.partitions.to.txn.retry.backoff.ms"),
                 retry_timeout=settings.seconds("add.partitions.to.txn.retry.backoff.max.ms"),
             ),
@@ -94,8 +78,11 @@ class Transactions:
             clock=replicas.clock,
             wall_clock_ms=replicas.wall_clock_ms,
         )
+        context.on_delta(self._apply_delta)
+        enable = self.verification.enable
+        context.changeable.add(named(VERIFICATION), lambda new: partial(enable, new.bool(VERIFICATION)))
 
-    def apply_delta(self, delta: MetadataDelta, image: MetadataImage) -> None:
+    def _apply_delta(self, delta: MetadataDelta, image: MetadataImage) -> None:
         """The image has changed to `image`, and the replicas and groups on this broker are up to date with it."""
         self.coordinators.apply_delta(delta, image)
         self.sender.leaders_changed()

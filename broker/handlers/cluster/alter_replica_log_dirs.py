@@ -26,7 +26,7 @@ _Answer = AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult
 
 
 def make_handler(parts: BrokerParts) -> Handler:
-    return AlterReplicaLogDirsHandler(parts.replicas, parts.moves).handle
+    return AlterReplicaLogDirsHandler(parts.replicas, parts.log_dirs.moves).handle
 
 
 class AlterReplicaLogDirsHandler:

@@ -32,7 +32,7 @@ Look: TypeAlias = tuple[tuple[int, int], list[SetAside]]
 
 
 def make_handler(parts: BrokerParts) -> Handler:
-    return DescribeLogDirsHandler(parts.replicas, parts.threads, parts.moves.futures).handle
+    return DescribeLogDirsHandler(parts.replicas, parts.threads, parts.log_dirs.moves.futures).handle
 
 
 class DescribeLogDirsHandler:

@@ -60,7 +60,7 @@ def make_handler(parts: BrokerParts) -> Handler:
         CoordinatorType.TRANSACTION: parts.transactions.coordinators,
     }
     return FindCoordinatorHandler(
-        parts.cache, kinds, parts.topic_creation, parts.spawn, parts.lost_leaders, parts.turns_away
+        parts.cache, kinds, parts.topic_creation, parts.spawn, parts.replication.lost_leaders, parts.relay.turns_away
     ).handle
 
 

@@ -37,7 +37,7 @@ _ELECTION_SECONDS: Final = 0.6
 def make_handler(parts: BrokerParts) -> Handler:
     creation = parts.topic_creation if parts.settings.bool("auto.create.topics.enable") else None
     return MetadataHandler(
-        parts.cache, parts.cluster_id, parts.rng, creation, parts.lost_leaders, parts.turns_away
+        parts.cache, parts.cluster_id, parts.rng, creation, parts.replication.lost_leaders, parts.relay.turns_away
     ).handle_soon
 
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 from barnabas.broker.fetch.delayed_fetch import FetchParams, PendingFetch
 from barnabas.broker.fetch.fetch_session import INITIAL_EPOCH, FetchContext, FetchSessionCache, TopicKey
 from barnabas.broker.metadata.leader_hints import LeaderHints
+from barnabas.broker.metadata.relay import MetadataLogReader
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.acls import AclOperation, AclResource
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -40,7 +41,7 @@ def make_handler(parts: BrokerParts) -> Handler:
     return FetchHandler(
         parts.replicas,
         max_bytes=parts.settings.int("fetch.max.bytes"),
-        metadata_log=parts.metadata_log,
+        metadata_log=MetadataLogReader(parts.quorum, parts.inter_broker_listener).handle,
         quota_of=consumer_quota,
     ).handle
 

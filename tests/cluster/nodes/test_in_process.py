@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 import trio
 
-from barnabas.broker.apis import supported_features
 from barnabas.broker.process import run_broker
+from barnabas.metadata.features import supported_features
 from barnabas.net.transport import TcpNetwork, Transport
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.broker_registration import BrokerRegistrationRequest

@@ -69,7 +69,7 @@ def transactions_of(node: Node) -> Any:
 
 
 def _parts_of(node: Node) -> Any:
-    """A broker's `Assembly`."""
+    """A broker's `BrokerParts`."""
     return node.release.parts_of(node.handle)
 
 

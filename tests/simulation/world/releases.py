@@ -59,8 +59,8 @@ class Release:
         return partial(run_broker if "broker" in roles else run_controller, settings)
 
     def parts_of(self, handle: Any) -> Any:
-        """The parts of a running broker, which has this handle, by the names that `Assembly` has for them."""
-        return handle.ready.__closure__[0].cell_contents
+        """The parts of a running broker, which has this handle, by the names that `BrokerParts` has for them."""
+        return handle.ready.__self__._parts
 
     def metadata_log_of(self, quorum: Any) -> Any:
         """The `PartitionLog` of a `Quorum`."""
@@ -97,7 +97,7 @@ class PreviousRelease(Release):
         return partial(before("controller.process").run_controller, _known(settings))
 
     def parts_of(self, handle: Any) -> Any:
-        broker = super().parts_of(handle)
+        broker = handle.ready.__closure__[0].cell_contents
         return SimpleNamespace(
             replicas=broker._replicas,
             quorum=broker._quorum,

@@ -11,8 +11,8 @@ import trio
 from trio.testing import MockClock
 
 from barnabas.broker.cleanup.compaction import CleanerConfig, LogCleaner
-from barnabas.broker.config import cleaner_config
-from barnabas.broker.metrics.compaction import add_cleaner_metrics
+from barnabas.broker.cleanup.metrics import add_cleaner_metrics
+from barnabas.broker.cleanup.wiring import cleaner_config
 from barnabas.protocol.records.builder import build_batch
 from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.settings.settings import Settings

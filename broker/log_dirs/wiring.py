@@ -1,0 +1,88 @@
+"""Puts together what opens a broker's logs and keeps each in a log directory that works."""
+
+from __future__ import annotations
+
+from functools import partial
+from math import inf
+from typing import Final
+
+from barnabas.broker.context import BrokerContext
+from barnabas.broker.dynamic_config import CORDONED
+from barnabas.broker.fetch.replication_throttle import MOVE_RATE
+from barnabas.broker.log_dirs.assignment_sender import AssignmentSender
+from barnabas.broker.log_dirs.recovered_directories import ReturnedDirectories
+from barnabas.broker.log_dirs.replica_moves import ReplicaMoves
+from barnabas.broker.logs.loading import LogLoader
+from barnabas.broker.logs.ownership import LogOwnership
+from barnabas.broker.replicas.restored_metadata import RestoredMetadata
+from barnabas.metadata.delta import MetadataDelta
+from barnabas.metadata.image import MetadataImage
+
+
+class LogDirs:
+    """`loader` opens the logs, and `restored` notices if they are newer than the metadata. `assignments` tells the
+    controller which directory holds a replica, and `moves` takes replicas to other directories.
+    """
+
+    def __init__(self, context: BrokerContext) -> None:
+        self._context: Final = context
+        settings, replicas, logs = context.settings, context.replicas, context.directories.logs
+        channel = context.channel_to_controller("directories")
+        self.assignments: Final = AssignmentSender(channel, context.broker_id, context.broker_epoch, context.image)
+        replicas.directory_assignments = self.assignments
+        context.from_start(self.assignments.run)
+
+        self.restored: Final = RestoredMetadata(
+            context.quorum.metadata_log,
+            context.cache,
+            replicas,
+            committed=lambda: context.quorum.high_watermark,
+            channel=context.controller,
+            peers=context.channels_to_brokers("replicas"),
+            broker_epoch=context.broker_epoch,
+            apply=context.apply,
+            give_up=self.assignments.report_emptied,
+            threads=context.threads,
+        )
+        ownership = LogOwnership(context.broker_id, context.cache, context.metadata_loader, self.restored.is_heir)
+        new_loader = partial(
+            LogLoader,
+            logs,
+            context.config_view.log_config,
+            ownership.wanted_topic_id,
+            ownership.is_given_up,
+            place_of=ownership.place_of,
+            threads=context.threads,
+            threads_per_directory=settings.int("num.recovery.threads.per.data.dir"),
+        )
+        self.loader: Final = new_loader(lambda _, error: replicas.storage_failed(error))
+
+        self.moves: Final = ReplicaMoves(replicas, context.threads, self._most_moved)
+        context.while_serving(self.moves.run)
+
+        returned = ReturnedDirectories(
+            replicas,
+            context.cache,
+            new_loader,
+            context.threads,
+            cluster_id=context.cluster_id,
+            interval=settings.seconds("barnabas.log.dir.retry.ms"),
+            give_up_emptied=partial(self.assignments.give_up_emptied, logs),
+            register=context.heartbeats.log_dir_returned,
+            remember_deleted=context.metadata_loader.remember_deleted,
+        )
+        context.on_failed_directory(returned.failed)
+        context.on_serving(partial(returned.start, context.nursery))
+
+        logs.cordon(settings.list(CORDONED))
+        context.cache.subscribe(self._cordon)
+
+    def _cordon(self, _: MetadataImage, delta: MetadataDelta) -> None:
+        """Requests may have cordoned other log directories."""
+        if delta.configs:
+            names = self._context.config_view.broker_value(CORDONED) or ""
+            self._context.directories.logs.cordon(names.split(","))
+
+    def _most_moved(self) -> float:
+        """The bytes per second that moves between log directories may copy."""
+        return float(self._context.config_view.broker_value(MOVE_RATE) or inf)
