@@ -14,7 +14,7 @@ from tests.simulation.run import run_seed
 from tests.simulation.scenario import Scenario
 from tests.simulation.scripted.controllers.restored import has_snapshots, run_many_restored, run_restored
 from tests.simulation.trace import to_standard_output
-from tests.support.releases.previous_release import NoHistory, before
+from tests.support.releases.previous_release import FIRST_COMMIT, NoHistory, before
 
 
 def main() -> int:
@@ -24,9 +24,9 @@ def main() -> int:
         return _restored(given.seed, range(given.first, given.first + given.seeds), given.jobs)
     if given.releases:
         try:
-            before("server.process")
+            before(FIRST_COMMIT, "server.process")
         except NoHistory as error:
-            sys.exit(f"the release before cannot be had from its commit: {error}")
+            sys.exit(f"the earlier releases cannot be had from their commits: {error}")
     wish = Wish(given.seconds, given.faults, given.unclean, given.releases)
     if given.seed is None:
         return int(run_many(range(given.first, given.first + given.seeds), wish, given.jobs) > 0)
@@ -62,7 +62,7 @@ def _arguments() -> argparse.Namespace:
         "--restored", action="store_true", help="instead: runs in which the controllers are restored from a backup"
     )
     parser.add_argument(
-        "--releases", action="store_true", help="instead: clusters that are upgraded from the release before"
+        "--releases", action="store_true", help="instead: clusters that are upgraded from earlier releases"
     )
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="processes at once (%(default)s)")
     return parser.parse_args()

@@ -14,6 +14,7 @@ from tests.simulation.run import Outcome, run_seed
 from tests.simulation.scenario import Scenario
 from tests.simulation.scripted.upgrading import drawn_upgrade
 from tests.simulation.sometimes import PATHS
+from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,12 +27,12 @@ class Wish:
     unclean: bool = False
     """Whether there are unclean elections in each."""
     releases: bool = False
-    """Whether clusters are upgraded from the release before."""
+    """Whether clusters are upgraded from earlier releases: odd seeds from the previous, even ones from the first."""
 
     def scenario(self, seed: int) -> Scenario:
         """What the seed draws, as it is wanted."""
         if self.releases:
-            return drawn_upgrade(seed).with_only(self.faults)
+            return drawn_upgrade(seed, PREVIOUS_COMMIT if seed % 2 else FIRST_COMMIT).with_only(self.faults)
         scenario = Scenario.drawn(seed, seconds=self.seconds).with_roles(seed).with_snapshots(seed)
         return (scenario.with_unclean_elections(seed) if self.unclean else scenario).with_only(self.faults)
 

@@ -24,7 +24,7 @@ from tests.simulation.workloads.clients import Workload
 from tests.simulation.workloads.topics import elect_where_all_is_lost
 from tests.simulation.world import scheduler
 from tests.simulation.world.cluster import Cluster, Violation
-from tests.simulation.world.releases import PreviousRelease, Release
+from tests.simulation.world.releases import Release, earlier_release
 
 _QUIET_SECONDS = 2.0
 """After which nothing is under way any more, but for fetches that wait longer in long runs."""
@@ -97,7 +97,7 @@ class _Run:
                 directories=scenario.directories,
                 capacity=scenario.capacity,
                 both_roles=scenario.both_roles,
-                releases=[PreviousRelease(), Release()] if scenario.upgrades else [Release()],
+                releases=[earlier_release(scenario.upgrades), Release()] if scenario.upgrades else [Release()],
             )
             workload = Workload(cluster, scenario.load)
             balancer = None

@@ -87,9 +87,9 @@ class Scenario:
     """Bytes on their way in each direction of a connection, at most: few make requests go in pieces."""
     both_roles: bool = False
     """Whether the first brokers are the controllers."""
-    upgrades: bool = False
-    """Whether the cluster begins with the release before, and is upgraded node by node. `seconds` count from the end of
-    that.
+    upgrades: str | None = None
+    """The commit of the release with which the cluster begins, if it is upgraded node by node. `seconds` count from the
+    end of that.
     """
 
     @classmethod

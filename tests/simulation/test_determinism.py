@@ -20,8 +20,6 @@ from tests.simulation.run import Outcome, run_seed
 from tests.simulation.scenario import Scenario
 from tests.simulation.workloads.clients import FEATURES
 
-pytestmark = pytest.mark.together("busy runs")  # one process, so that each run is made once there
-
 ROOT = Path(__file__).parents[2]
 SEEDS = (4, 19)
 SECONDS = 1.5

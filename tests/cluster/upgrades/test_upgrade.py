@@ -1,4 +1,4 @@
-"""A cluster of the previous release becomes one of this release, node by node and under load.
+"""A cluster of an earlier release becomes one of this release, node by node and under load.
 
 Either release leads meanwhile, both as controller and as broker, and there is a way back until the features are
 upgraded.
@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 
 from tests.support.cli.command_harness import run_command
-from tests.support.releases.previous_release import NoHistory, previous_sources
+from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT, NoHistory, previous_sources
 from tests.support.releases.two_releases import MixedCluster, Node, Release, mixed_cluster
 from tests.support.waiting import eventually
 from tests.support.workloads.producer import Load, check, create_topic, leader_of, wait_for_isr
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.long]
 
 TOPIC = "orders"
 PARTITIONS = 2
@@ -25,9 +25,9 @@ SOME = 50
 
 
 @pytest.fixture
-def cluster(tmp_path: Path) -> Iterator[MixedCluster]:
+def cluster(commit: str, tmp_path: Path) -> Iterator[MixedCluster]:
     try:
-        sources = previous_sources(tmp_path / "previous")
+        sources = previous_sources(commit, tmp_path / "previous")
     except NoHistory as error:
         pytest.skip(f"the previous release cannot be had from its commit: {error}")
     with mixed_cluster(tmp_path / "cluster", sources, brokers=2) as running:
@@ -44,8 +44,9 @@ def restart(cluster: MixedCluster, node: Node, release: Release, load: Load) -> 
     create_topic(cluster.bootstrap, f"by-{cluster.active_controller().id}-{load.history.count}", replication=2)
 
 
+@pytest.mark.parametrize("commit", [PREVIOUS_COMMIT, pytest.param(FIRST_COMMIT, marks=pytest.mark.proof)])
 def test_a_cluster_is_upgraded_node_by_node(
-    cluster: MixedCluster, tmp_path: Path, capfdbinary: pytest.CaptureFixture[bytes]
+    commit: str, cluster: MixedCluster, tmp_path: Path, capfdbinary: pytest.CaptureFixture[bytes]
 ) -> None:
     def barnabas(*arguments: str) -> tuple[int, str]:
         ended = run_command(capfdbinary, tmp_path / "stdin", *arguments, "--bootstrap", cluster.bootstrap)
@@ -68,9 +69,12 @@ def test_a_cluster_is_upgraded_node_by_node(
         load.wait_for_acks(SOME)
 
         code, said = barnabas("quota", "set", "producer_byte_rate=1MB", "--user", "alice")
-        assert (code, "run barnabas features upgrade" in said) == (1, True), said
-        code, said = barnabas("features", "upgrade")
-        assert (code, "only supports versions 30-30" in said) == (1, True), said
+        if commit == FIRST_COMMIT:
+            assert (code, "run barnabas features upgrade" in said) == (1, True), said
+            code, said = barnabas("features", "upgrade")
+            assert (code, "only supports versions 30-30" in said) == (1, True), said
+        else:
+            assert code == 0, said
 
         restart(cluster, first, "previous", load)
         for node in (first, second, old):

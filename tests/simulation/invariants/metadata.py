@@ -22,7 +22,6 @@ from tests.simulation.invariants.moves import MoveInvariants
 from tests.simulation.invariants.unclean_elections import UncleanElections, allows_unclean, could_lead, is_last_known
 from tests.simulation.world.anatomy import committed_image_of, image_of, metadata_log_of, newest_image_of, quorum_of
 from tests.simulation.world.cluster import Cluster, Node, Violation
-from tests.simulation.world.releases import in_common
 
 NO_LEADER: Final = -1
 
@@ -116,7 +115,8 @@ class MetadataInvariants:
 
     def _are_same(self, one: Any, other: Any) -> bool:
         """Nodes of different releases are held to what both know."""
-        return bool(one == other) or (len(self._cluster.releases) > 1 and in_common(one) == in_common(other))
+        oldest = self._cluster.releases[0]
+        return bool(one == other or oldest.known_of(one) == oldest.known_of(other))
 
     def changes(self, node: Node) -> Iterator[tuple[Any, Any]]:
         """The partitions whose state changed, before (None if new) and after, by what this node knows to be committed.

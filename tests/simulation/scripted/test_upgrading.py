@@ -1,4 +1,4 @@
-"""Clusters that are upgraded from the release before: `python -m tests.simulation --releases` makes many such runs."""
+"""Clusters that are upgraded from earlier releases: `python -m tests.simulation --releases` makes many such runs."""
 
 from __future__ import annotations
 
@@ -6,15 +6,17 @@ import pytest
 
 from tests.simulation.run import run_seed
 from tests.simulation.scripted.upgrading import drawn_upgrade
-from tests.support.releases.previous_release import NoHistory, before
+from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT, NoHistory, before
 
 FAULTS = ("process crash", "orderly stop", "pause", "partition", "lost connections")
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("commit", [PREVIOUS_COMMIT, pytest.param(FIRST_COMMIT, marks=pytest.mark.proof)])
 @pytest.mark.parametrize("seed", [4, 5, 13])
-def test_a_cluster_is_upgraded_node_by_node(seed: int) -> None:
+def test_a_cluster_is_upgraded_node_by_node(seed: int, commit: str) -> None:
     try:
-        before("server.process")
+        before(commit, "server.process")
     except NoHistory as error:
         pytest.skip(f"the release before cannot be had from its commit: {error}")
-    assert run_seed(seed, drawn_upgrade(seed).with_only(FAULTS)).failure is None
+    assert run_seed(seed, drawn_upgrade(seed, commit).with_only(FAULTS)).failure is None

@@ -1,8 +1,8 @@
-"""An operator who upgrades a cluster from the release before to this one, while clients and faults go on.
+"""An operator who upgrades a cluster from an earlier release to this one, while clients and faults go on.
 
 One node after another gets this release, in any order, so either release leads meanwhile. Some nodes go back for a
-while. `features upgrade` comes last. Until then it must be refused, and so must everything that the release before does
-not know.
+while. `features upgrade` comes last. If the earlier release has a lower metadata version, the upgrade must be refused
+until then, and so must everything that this release added.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from tests.simulation.world.cluster import Node, Violation
 from tests.simulation.world.releases import Release
 
 _EXTRAS: Final = ("groups", "transactions", "isolation")
-"""Not "pipelined": leaders of the release before may reorder batches when they refuse one of several."""
+"""Not "pipelined": leaders of the first release may reorder batches when they refuse one of several."""
 _CHANCE: Final = 0.4
 _MOST_SECONDS_AFTER: Final = 5.0
 _PATIENCE: Final = 10.0
@@ -38,7 +38,7 @@ _ENTITY: Final = QuotaEntity(client_id="somebody")
 _QUOTA: Final = {"producer_byte_rate": 1e9}
 
 
-def drawn_upgrade(seed: int) -> Scenario:
+def drawn_upgrade(seed: int, commit: str) -> Scenario:
     """The cluster, its load and its faults: what both releases know."""
     rng = random.Random(f"{seed}/upgrading")
     extras = [extra for extra in _EXTRAS if rng.random() < _CHANCE]
@@ -47,7 +47,7 @@ def drawn_upgrade(seed: int) -> Scenario:
     every = [*first_kinds(), *faults_files.KINDS, *faults_restarts.KINDS]
     kinds = tuple(kind for kind in every if rng.random() < _CHANCE) or (rng.choice(every),)
     plan = replace(drawn.plan, kinds=kinds, more=(), pause=rng.choice([1.0, 3.0]), length=rng.choice([0.5, 2.0]))
-    return replace(drawn, plan=plan, upgrades=True)
+    return replace(drawn, plan=plan, upgrades=commit)
 
 
 class Upgrade:
@@ -62,6 +62,7 @@ class Upgrade:
         """All of it."""
         rng, nodes = self._rng, self._world.cluster.nodes
         before, now = self._world.cluster.releases
+        is_behind = before.module("metadata.features").LATEST_METADATA_VERSION < LATEST_METADATA_VERSION
         returns, returned = rng.randint(0, _MOST_RETURNS), set[Node]()
         async with self._world.client(0, "operator") as client:
             admin = Admin(client)
@@ -75,7 +76,8 @@ class Upgrade:
                 else:
                     await self._install(rng.choice(old), now)
                 # The controllers may not have heard yet that a node went back.
-                if rng.random() < 0.5 and any(node.release is before and node not in returned for node in nodes):
+                is_mixed = any(node.release is before and node not in returned for node in nodes)
+                if rng.random() < 0.5 and is_mixed and is_behind:
                     await self._check_refused(admin)
             await self._upgrade_features(admin)
 

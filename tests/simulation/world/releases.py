@@ -1,6 +1,6 @@
-"""The code that a simulated node runs: that of this release, or of the one before.
+"""The code that a simulated node runs: that of this release, or of an earlier one.
 
-Both run on the same network, disks and clocks. A node keeps its directories when it is started as the other release.
+All run on the same network, disks and clocks. A node keeps its directories when it is started as another release.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from barnabas.server.failure import NodeFailure
 from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.format import format_directory
 from tests.simulation.world.disk import Platter, SimulatedDisk
-from tests.support.releases.previous_release import before
+from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT, before
 
 _FORMER_NAMES = {
     "broker.partitions.follower": "broker.partition_follower",
@@ -70,31 +70,87 @@ class Release:
         """A node's `MetadataImage` as this release has it."""
         return image
 
+    def known_of(self, image: MetadataImage) -> MetadataImage:
+        """The part of an image that the nodes of this release know."""
+        return image
+
 
 class PreviousRelease(Release):
     """The release before. NoHistory if the repository does not have it."""
 
+    commit = PREVIOUS_COMMIT
+
     def __init__(self) -> None:
-        self.failure = before("server.failure").NodeFailure
+        self.failure = self._old("server.failure").NodeFailure
         self._images: dict[int, tuple[Any, Any]] = {}
         """By the ids of the images of the release before: these, and what this release has for them."""
 
     def __str__(self) -> str:
         return "the release before"
 
+    def _old(self, name: str) -> Any:
+        """A module, by the path that it had then."""
+        return before(self.commit, name)
+
     def module(self, name: str) -> Any:
-        return before(_FORMER_NAMES[name])
+        return self._old(_FORMER_NAMES.get(name, name))
 
     def disk(self, platter: Platter, directory: str) -> SimulatedDisk:
-        return SimulatedDisk(platter, directory, before("storage.disk"))
+        return SimulatedDisk(platter, directory, self._old("storage.disk"))
 
     def format(self, settings: Settings, voters: VoterSet | None, **how: Any) -> None:
-        before("server.format").format_directory(_known(settings), initial_controllers=_renamed(voters), **how)
+        format_then = self._old("server.format").format_directory
+        format_then(self._settings(settings), initial_controllers=self._voters(voters), **how)
 
     def runner(self, settings: Settings) -> Callable[..., Any]:
         if "broker" in settings.list("process.roles"):
-            return partial(before("broker.process").run_broker, _known(settings))
-        return partial(before("controller.process").run_controller, _known(settings))
+            return partial(self._old("broker.process").run_broker, self._settings(settings))
+        return partial(self._old("controller.process").run_controller, self._settings(settings))
+
+    def parts_of(self, handle: Any) -> Any:
+        return handle.ready.__closure__[0].cell_contents
+
+    def image(self, image: Any) -> Any:
+        if id(image) not in self._images:
+            values = map(self._old("metadata.records").encode_record, image.records())
+            self._images[id(image)] = image, _read(image, values)
+        return self._images[id(image)][1]
+
+    def known_of(self, image: MetadataImage) -> MetadataImage:
+        old = self._old("metadata.records")
+        values = (encode_record(record) for record in image.records() if record.TYPE in old._LAYOUTS)
+        return _read(image, (old.encode_record(old.decode_record(value)) for value in values))
+
+    def _settings(self, settings: Settings) -> Any:
+        """Those settings that the release knows."""
+        module = self._old("server.settings")
+        names = module.node_definitions()
+        known = (given for given in settings.given.values() if given.name in names)
+        return module.Settings(module.Given(given.name, given.text, given.place) for given in known)
+
+    def _voters(self, voters: VoterSet | None) -> Any:
+        """The same voters, in the classes of the release."""
+        if voters is None:
+            return None
+        module, endpoint = self._old("raft.voters"), self._endpoint()
+        return module.VoterSet(
+            tuple(
+                module.Voter(
+                    module.ReplicaKey(voter.id, voter.key.directory_id),
+                    tuple(endpoint(each.name, each.host, each.port) for each in voter.endpoints),
+                )
+                for voter in voters.voters
+            )
+        )
+
+    def _endpoint(self) -> Any:
+        return self._old("raft.voters").VoterEndpoint
+
+
+class FirstRelease(PreviousRelease):
+    """The first release, whose nodes kept their parts under other names."""
+
+    commit = FIRST_COMMIT
 
     def parts_of(self, handle: Any) -> Any:
         broker = handle.ready.__closure__[0].cell_contents
@@ -109,18 +165,13 @@ class PreviousRelease(Release):
     def metadata_log_of(self, quorum: Any) -> Any:
         return quorum._log._log
 
-    def image(self, image: Any) -> Any:
-        if id(image) not in self._images:
-            values = map(before("metadata.records").encode_record, image.records())
-            self._images[id(image)] = image, _read(image, values)
-        return self._images[id(image)][1]
+    def _endpoint(self) -> Any:
+        return self._old("raft.voters").Endpoint
 
 
-def in_common(image: MetadataImage) -> MetadataImage:
-    """What both releases know of an image."""
-    old = before("metadata.records")
-    values = (encode_record(record) for record in image.records() if record.TYPE in old._LAYOUTS)
-    return _read(image, (old.encode_record(old.decode_record(value)) for value in values))
+def earlier_release(commit: str) -> Release:
+    """The release of this commit."""
+    return {PREVIOUS_COMMIT: PreviousRelease, FIRST_COMMIT: FirstRelease}[commit]()
 
 
 def _read(image: Any, values: Iterable[bytes]) -> MetadataImage:
@@ -129,28 +180,3 @@ def _read(image: Any, values: Iterable[bytes]) -> MetadataImage:
     for value in values:
         delta.replay(decode_record(value))
     return delta.apply(image.offset, image.epoch)
-
-
-def _known(settings: Settings) -> Any:
-    """Those settings that the release before knows."""
-    module = before("server.settings")
-    names = module.node_definitions()
-    return module.Settings(
-        module.Given(given.name, given.text, given.place) for given in settings.given.values() if given.name in names
-    )
-
-
-def _renamed(voters: VoterSet | None) -> Any:
-    """The same voters, as the release before has them."""
-    if voters is None:
-        return None
-    module = before("raft.voters")
-    return module.VoterSet(
-        tuple(
-            module.Voter(
-                module.ReplicaKey(voter.id, voter.key.directory_id),
-                tuple(module.Endpoint(each.name, each.host, each.port) for each in voter.endpoints),
-            )
-            for voter in voters.voters
-        )
-    )

@@ -1,7 +1,7 @@
-"""The release before this one, from its commit, so the clone must have the history.
+"""Earlier releases, from their commits, so the clone must have the history.
 
-It needs no installation. Processes of their own find its sources by PYTHONPATH. In a process that also runs this
-release, its packages are called `barnabas_before`.
+They need no installation. Processes of their own find the sources by PYTHONPATH. In a process that also runs this
+release, the packages are called `barnabas_COMMIT`. Their modules have the paths that they had in that release.
 """
 
 from __future__ import annotations
@@ -18,23 +18,27 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
-PREVIOUS_COMMIT: Final = "58406ff"
+PREVIOUS_COMMIT: Final = "6defb92"
+FIRST_COMMIT: Final = "58406ff"
+"""Its metadata version is lower, so its clusters need `barnabas features upgrade`."""
 REPOSITORY: Final = Path(__file__).parents[3]
-PACKAGE: Final = "barnabas_before"
 
 _NAME: Final = re.compile(r'(\bfrom |\bimport |\bfiles\(f?"|\bimport_module\(f?"|\bmodule = f?")barnabas\b')
 """Where a module is named. The settings' names begin with `barnabas.` too, and stay."""
 
 
 class NoHistory(Exception):
-    """The repository does not have the commit of the previous release."""
+    """The repository does not have the commit of a release."""
 
 
-def previous_sources(directory: Path) -> Path:
-    """The import path of the previous release, whose files go to `directory`."""
+def previous_sources(commit: str, directory: Path) -> Path:
+    """The import path of a release, whose files go to `directory`."""
     try:
         archive = subprocess.run(
-            ["git", "archive", PREVIOUS_COMMIT, ":!tests", ":!docs"], cwd=REPOSITORY, capture_output=True, check=False
+            ["git", "archive", commit, ":!tests", ":!docs", ":!deploy"],
+            cwd=REPOSITORY,
+            capture_output=True,
+            check=False,
         )
     except FileNotFoundError as error:
         raise NoHistory(str(error)) from error
@@ -50,28 +54,29 @@ def previous_sources(directory: Path) -> Path:
 
 
 @cache
-def before(module: str) -> Any:
-    """A module of the previous release, such as `server.settings`. NoHistory if it cannot be had."""
-    found = str(_renamed())
+def before(commit: str, module: str) -> Any:
+    """A module of an earlier release, such as `server.settings`. NoHistory if it cannot be had."""
+    found = str(_renamed(commit))
     if found not in sys.path:
         sys.path.append(found)
-    return import_module(f"{PACKAGE}.{module}")
+    return import_module(f"barnabas_{commit}.{module}")
 
 
-def _renamed() -> Path:
+def _renamed(commit: str) -> Path:
     """The directory with the renamed packages. It is made once, and kept below `.barnabas`."""
-    place = REPOSITORY / ".barnabas" / f"release-{PREVIOUS_COMMIT}"
+    package = f"barnabas_{commit}"
+    place = REPOSITORY / ".barnabas" / f"renamed-{commit}"
     if not place.exists():
         place.parent.mkdir(exist_ok=True)
         with tempfile.TemporaryDirectory(dir=place.parent) as directory:
-            sources = previous_sources(Path(directory, "sources")) / "barnabas"
+            sources = previous_sources(commit, Path(directory, "sources")) / "barnabas"
             packages = Path(directory, "packages")
             for file in _files(sources):
-                target = packages / PACKAGE / file.relative_to(sources)
+                target = packages / package / file.relative_to(sources)
                 target.parent.mkdir(parents=True, exist_ok=True)
                 content = file.read_bytes()
                 if file.suffix == ".py":
-                    content = _NAME.sub(rf"\1{PACKAGE}", content.decode()).encode()
+                    content = _NAME.sub(rf"\1{package}", content.decode()).encode()
                 target.write_bytes(content)
             try:
                 packages.rename(place)

@@ -7,40 +7,36 @@ from __future__ import annotations
 
 import os
 import signal
-import socket
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Final, Literal
+from typing import Literal
 
-from barnabas.cli.lean import node_command
 from barnabas.local.layout import Layout, NodeSpec
 from barnabas.local.probe import probe_ready, probe_status
 from barnabas.testing.ports import claimed
-from tests.support.clusters.forked import Process, forking
 from tests.support.waiting import eventually
 
 Release = Literal["previous", "this"]
-RELEASES: Final[Sequence[Release]] = ("previous", "this")
 
 
 class Node:
     """One node. It is stopped in order with `stop`, and started as either release with `start`."""
 
-    def __init__(self, spec: NodeSpec, starters: Mapping[Release, socket.socket]) -> None:
+    def __init__(self, spec: NodeSpec, sources: Path) -> None:
         self.id = spec.id
         self.spec = spec
         self.release: Release = "previous"
-        self._starters = starters
-        self._process: Process | None = None
+        self._sources = sources
+        self._process: subprocess.Popen[bytes] | None = None
 
     def start(self, release: Release, *, wait: bool = True) -> None:
         self.release = release
-        command = node_command(self.spec.role, self.spec.config_file, [])
+        command = [sys.executable, "-P", "-m", "barnabas.cli", self.spec.role, "--config", self.spec.config_file]
         with self.spec.log_file.open("ab") as log:
-            self._process = Process(command, stdout=log, stderr=log, by=self._starters[release])
+            self._process = subprocess.Popen(command, stdout=log, stderr=log, env=environment(self._sources, release))
         if wait:
             self.wait_ready()
 
@@ -77,9 +73,9 @@ class Node:
 class MixedCluster:
     """Its nodes, all of the previous release at first."""
 
-    def __init__(self, layout: Layout, starters: Mapping[Release, socket.socket]) -> None:
+    def __init__(self, layout: Layout, sources: Path) -> None:
         self.bootstrap = layout.bootstrap
-        self.nodes = [Node(spec, starters) for spec in layout.nodes]
+        self.nodes = [Node(spec, sources) for spec in layout.nodes]
         self.controllers = [node for node in self.nodes if node.spec.role == "controller"]
         self.brokers = [node for node in self.nodes if node.spec.role == "broker"]
 
@@ -92,9 +88,9 @@ class MixedCluster:
 @contextmanager
 def mixed_cluster(directory: Path, sources: Path, brokers: int = 3, controllers: int = 3) -> Iterator[MixedCluster]:
     """A new cluster of the previous release, with the files that its own `barnabas dev` makes."""
-    with claimed(brokers, controllers) as port, ExitStack() as starters:
+    with claimed(brokers, controllers) as port:
         layout = Layout(directory, controllers, brokers, port)
-        program = (
+        program = (  # with the module paths of the earlier releases
             "import sys; from pathlib import Path; from barnabas.cli.dev.layout import Layout;"
             "from barnabas.cli.dev.run import prepare; prepare(Layout(Path(sys.argv[1]), *map(int, sys.argv[2:])))"
         )
@@ -102,9 +98,7 @@ def mixed_cluster(directory: Path, sources: Path, brokers: int = 3, controllers:
         subprocess.run(
             [sys.executable, "-P", "-c", program, *arguments], env=environment(sources, "previous"), check=True
         )
-        cluster = MixedCluster(
-            layout, {release: starters.enter_context(forking(environment(sources, release))) for release in RELEASES}
-        )
+        cluster = MixedCluster(layout, sources)
         try:
             for node in cluster.nodes:
                 node.start("previous", wait=False)

@@ -10,10 +10,11 @@ from barnabas.server.quorum.image_snapshots import ImageSnapshots
 from tests.simulation.mutants.mutant import Mutant, Patch, always, nothing
 from tests.simulation.run import run_seed
 from tests.simulation.scripted.upgrading import drawn_upgrade
+from tests.support.releases.previous_release import FIRST_COMMIT
 
 
 def _upgrade(seed: int) -> None:
-    failure = run_seed(seed, drawn_upgrade(seed)).failure
+    failure = run_seed(seed, drawn_upgrade(seed, FIRST_COMMIT)).failure
     if failure is not None:
         raise AssertionError(failure)
 
