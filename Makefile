@@ -8,9 +8,10 @@ SOURCES := $(PACKAGES) tests bench deploy docgen
 COMPILE = $(BIN)/python -m compileall -q $(SOURCES)
 
 # pytest keeps what it compiled, though the environment may say no: each run would compile all tests anew.
-SIDE_BY_SIDE = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -q --workers $(or $(WORKERS),auto)
+SIDE_BY_SIDE = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -q -n $(or $(WORKERS),auto) --no-loadscope-reorder
 
-.PHONY: run test lint simulate simulate-clients mutants interop hosts bench format docs messages check clean
+.PHONY: simulate simulate-restored simulate-upgrades simulate-permissions simulate-clients
+.PHONY: run test test-long test-proofs proofs lint mutants interop hosts bench format docs messages check clean
 
 run: $(VENV)/installed
 	$(BIN)/barnabas dev
@@ -18,15 +19,46 @@ run: $(VENV)/installed
 # SOAK=60 lets the tests that kill brokers, clients and schema registries go on for this many seconds. These are
 # test_transactions.py and test_registry_kill.py in tests/cluster, and test_client_transactions.py in make interop.
 # EXAMPLES=1000 tries this many random inputs in each property test, instead of 100.
-# WORKERS=n runs this many tests side by side. The default is two per core plus one, because clusters mostly wait.
+# WORKERS=n runs this many tests side by side. The default is two more than there are cores, because clusters mostly wait.
 # TESTS=tests/unit/raft runs only these files or folders.
 test: $(VENV)/installed-dev
-	$(SIDE_BY_SIDE) $(or $(TESTS),tests) --ignore=tests/interop --ignore=tests/hosts
+	$(SIDE_BY_SIDE) --dist loadfile --tier quick $(or $(TESTS),tests)
+
+# The tests with the marker `long`: most simulations, and the tests of real clusters that take the most CPU.
+test-long: $(VENV)/installed-dev
+	$(SIDE_BY_SIDE) --dist loadfile --tier long $(or $(TESTS),tests)
+
+# The tests with the marker `proof`.
+test-proofs: $(VENV)/installed-dev
+	$(SIDE_BY_SIDE) --dist loadfile -rs --tier proof $(or $(TESTS),tests)
+
+# Everything, whole. It takes hours, and needs all that `make interop` and `make hosts` need.
+proofs:
+	$(MAKE) lint docs
+	EXAMPLES=1000 $(MAKE) test
+	EXAMPLES=1000 SOAK=60 $(MAKE) test-long
+	$(MAKE) test-proofs
+	$(MAKE) simulate simulate-restored simulate-upgrades simulate-clients simulate-permissions
+	$(MAKE) mutants
+	SOAK=60 $(MAKE) interop
+	$(MAKE) hosts
 
 # Runs whole clusters under simulated time and faults. SEEDS=200 FIRST=n runs 200 seeds from n on. SEED=n runs one, and
 # prints all that happens. A run lasts 40 simulated seconds, unless you set SECONDS=600.
 simulate: $(VENV)/installed-dev
 	$(BIN)/python -m tests.simulation $(if $(SEED),--seed $(SEED),--seeds $(or $(SEEDS),100) --first $(or $(FIRST),1)) $(if $(SECONDS),--seconds $(SECONDS))
+
+# Controllers are restored from a backup, while the brokers keep their disks: SEEDS=n from FIRST=n on.
+simulate-restored: $(VENV)/installed-dev
+	$(BIN)/python -m tests.simulation --restored --seeds $(or $(SEEDS),20) --first $(or $(FIRST),1)
+
+# Clusters are upgraded node by node from each earlier release: SEEDS=n from FIRST=n on.
+simulate-upgrades: $(VENV)/installed-dev
+	$(BIN)/python -m tests.simulation --releases --seeds $(or $(SEEDS),20) --first $(or $(FIRST),1)
+
+# Two clusters that differ only in what a user may not see must give that user the same answers: SEEDS=n from FIRST=n on.
+simulate-permissions: $(VENV)/installed-dev
+	$(BIN)/python -m tests.simulation.scripted.security.twin_clusters $(or $(FIRST),1) $(or $(SEEDS),20)
 
 # The client library alone against unkind brokers of all releases of Apache Kafka since 2.1: SEEDS=n from FIRST=n on.
 simulate-clients: $(VENV)/installed-dev
@@ -40,11 +72,11 @@ mutants: $(VENV)/installed-dev
 # Compares Barnabas with Apache Kafka, and runs clients in other languages and Prometheus against it. It needs a JDK (17),
 # Maven, Go, Node with npm, kcat and Prometheus. Tests whose tools are missing are skipped, and say so.
 interop: $(VENV)/installed-dev
-	$(SIDE_BY_SIDE) -rs tests/interop
+	$(SIDE_BY_SIDE) --dist loadgroup -rs --tier interop $(or $(TESTS),tests/interop)
 
 # A cluster on network namespaces as hosts, which fail in several ways: minutes. Needs root, ip and nft.
 hosts: $(VENV)/installed-dev
-	$(BIN)/python -m pytest -q -rs -s tests/hosts
+	$(BIN)/python -m pytest -q -rs -s --tier hosts tests/hosts
 
 lint: $(VENV)/installed-dev
 	$(BIN)/ruff format --check $(SOURCES)
@@ -53,7 +85,7 @@ lint: $(VENV)/installed-dev
 	$(BIN)/pyright
 	$(BIN)/lint-imports
 
-check: test lint interop
+check: test lint test-long interop
 
 # Measures Barnabas, and Apache Kafka if Java is installed. ONLY="NAME ..." picks benchmarks; see docs/reference/performance.md.
 bench: $(VENV)/installed-dev

@@ -11,9 +11,8 @@ import structlog
 from hypothesis import HealthCheck, settings
 
 from barnabas.server.settings.provided_values import forget_provided
-from tests.support.clusters import forked
 
-pytest_plugins = ["tests.support.side_by_side"]
+pytest_plugins = ["tests.support.tiers"]
 
 # Examples have no deadline, because machines differ in speed. Each run draws new ones.
 settings.register_profile(
@@ -36,9 +35,9 @@ def pytest_runtest_setup() -> None:
     forget_provided()  # otherwise one test's passwords would vanish from the messages of the next
 
 
-def pytest_sessionstart(session: pytest.Session) -> None:
-    if session.config.getoption("workers"):
-        forked.shared()  # one for all workers
+def pytest_xdist_auto_num_workers() -> int:
+    """More workers than cores, because clusters mostly wait. Each worker collects all tests, so not many more."""
+    return (os.cpu_count() or 1) + 2
 
 
 @pytest.hookimpl(wrapper=True)

@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import gc
 import signal
 import subprocess
 from collections.abc import Generator, Iterator
@@ -17,7 +18,14 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
-@pytest.fixture(scope="session", autouse=True)
+@pytest.fixture(scope="module", autouse=True)
+def _no_forgotten_clients() -> Iterator[None]:
+    """A client that nobody closed would keep connecting to ports that the next cluster may get."""
+    yield
+    gc.collect()
+
+
+@pytest.fixture(scope="package", autouse=True)
 def _quick_starts() -> Iterator[None]:
     """Clusters begin with a process that has imported everything. The manual's recipes run without that."""
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import signal
 from collections import defaultdict
 from collections.abc import Iterator
@@ -9,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.interop.comparison.case import SAID_AT_THE_END
 from tests.support.kafka import apache_kafka
 from tests.support.kafka.apache_kafka import ApacheKafka
 from tests.support.kafka.one_broker import OneBroker, one_apache_kafka
@@ -21,6 +23,7 @@ SHARED = ("sides", "one_kafka", "kafka_of_one", "tools", "barnabas")
 """Fixtures of more than one file. The first that a file has says with which others it stays together."""
 LONG = ("test_comparison.py", "test_comparison_with_authorizer.py", "test_client_suite_by_release.py")
 """These files take minutes each. They start first, so that no worker begins one when the others are nearly done."""
+GROUP = pytest.StashKey[str]()
 
 
 def pytest_configure() -> None:
@@ -28,15 +31,37 @@ def pytest_configure() -> None:
     signal.signal(signal.SIGTERM, lambda *_: pytest.exit("terminated", 128 + signal.SIGTERM))
 
 
+@pytest.hookimpl(tryfirst=True)  # before pytest-xdist reads the groups
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Files that share something stay together where tests run side by side: it is started once, and one uses it."""
     fixtures: dict[Path, set[str]] = defaultdict(set)
-    for item in items:
+    ours = [item for item in items if item.path.is_relative_to(Path(__file__).parent)]
+    for item in ours:
         fixtures[item.path].update(getattr(item, "fixturenames", ()))
-    for item in items:
-        if shared := [name for name in SHARED if name in fixtures[item.path]]:
-            item.add_marker(pytest.mark.together(shared[0]))
+    for item in ours:
+        group = next((name for name in SHARED if name in fixtures[item.path]), item.path.stem)
+        item.stash[GROUP] = group
+        item.add_marker(pytest.mark.xdist_group(group))
     items.sort(key=lambda item: item.path.name not in LONG)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
+    """A worker ends all fixtures after each group. Otherwise it would keep every JVM that it has ever started."""
+    if nextitem is None or not hasattr(item.config, "workerinput"):
+        return None
+    if item.stash.get(GROUP, None) == nextitem.stash.get(GROUP, None):
+        return None
+    item.config.hook.pytest_runtest_protocol(item=item, nextitem=None)
+    gc.collect()  # a forgotten client would keep connecting to ports that the next cluster may get
+    return True
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    for report in terminalreporter.getreports("passed"):
+        for name, text in report.user_properties:
+            if name == SAID_AT_THE_END:
+                terminalreporter.write_line(str(text))
 
 
 @pytest.fixture(scope="session")

@@ -11,7 +11,6 @@ import pytest
 from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.testing import cluster
-from tests.interop.comparison.case import SAID_AT_THE_END
 from tests.interop.comparison.talk import PATIENCE_SECONDS, Side
 from tests.support.kafka import apache_kafka
 
@@ -36,13 +35,6 @@ GUARDED = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "allow.everyone.if.no.acl.found": "true",
 }
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    for report in terminalreporter.getreports("passed"):
-        for name, text in report.user_properties:
-            if name == SAID_AT_THE_END:
-                terminalreporter.write_line(str(text))
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

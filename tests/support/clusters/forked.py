@@ -26,7 +26,6 @@ from tests.support.clusters.forking import NUMBER, REQUEST
 
 _PROGRAM = Path(__file__).with_name("forking.py")
 _UNTIL_THE_END = ExitStack()
-"""Not only `atexit` may hold this: newer Pythons clear its list in a forked worker, which would close the socket."""
 
 
 @contextmanager
@@ -45,7 +44,7 @@ def forking(environment: Mapping[str, str] | None = None, *, many: bool = False)
 
 @cache
 def shared() -> socket.socket:
-    """The one that serves all tests of this process, and of those that are forked from it."""
+    """The one that serves all tests of this process."""
     atexit.register(_UNTIL_THE_END.close)
     return _UNTIL_THE_END.enter_context(forking(many=True))
 
