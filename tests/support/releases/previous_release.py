@@ -23,7 +23,9 @@ FIRST_COMMIT: Final = "58406ff"
 """Its metadata version is lower, so its clusters need `barnabas features upgrade`."""
 REPOSITORY: Final = Path(__file__).parents[3]
 
-_NAME: Final = re.compile(r'(\bfrom |\bimport |\bfiles\(f?"|\bimport_module\(f?"|\bmodule = f?")barnabas\b')
+_NAME: Final = re.compile(
+    r'(\bfrom |\bimport |(?:\bfiles\(|\bimport_module\(|\bimport_late\(|\bmodule = |_make_handler, )f?")barnabas\b'
+)
 """Where a module is named. The settings' names begin with `barnabas.` too, and stay."""
 
 
