@@ -3,21 +3,22 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 PACKAGES := $(filter-out __pycache__,$(patsubst src/barnabas/%/,%,$(wildcard src/barnabas/*/)))
-SOURCES := $(PACKAGES) tests bench deploy docgen
+SOURCES := $(PACKAGES) tests bench deploy docgen setup.py
+BUILT_FROM := pyproject.toml setup.py protocol/records/_compiled.c
 # pip does not compile an editable install. If Python may not write bytecode, each start would then compile everything.
 COMPILE = $(BIN)/python -m compileall -q $(SOURCES)
 
 # pytest keeps what it compiled, though the environment may say no: each run would compile all tests anew.
 SIDE_BY_SIDE = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -q -n $(or $(WORKERS),auto) --no-loadscope-reorder
 
-.PHONY: simulate simulate-restored simulate-upgrades simulate-permissions simulate-clients
+.PHONY: simulate simulate-restored simulate-upgrades simulate-permissions simulate-clients fuzz
 .PHONY: run test test-long test-proofs proofs lint mutants interop hosts bench format docs messages check clean
 
 run: $(VENV)/installed
 	$(BIN)/barnabas dev
 
 # SOAK=60 lets the tests that kill brokers, clients and schema registries go on for this many seconds. These are
-# test_transactions.py and test_registry_kill.py in tests/cluster, and test_client_transactions.py in make interop.
+# test_transactions.py and test_registry_kill.py in tests/cluster, and test_client_transactions.py in tests/interop.
 # EXAMPLES=1000 tries this many random inputs in each property test, instead of 100.
 # WORKERS=n runs this many tests side by side. The default is two more than there are cores, because clusters mostly wait.
 # TESTS=tests/unit/raft runs only these files or folders.
@@ -38,8 +39,9 @@ proofs:
 	EXAMPLES=1000 $(MAKE) test
 	EXAMPLES=1000 SOAK=60 $(MAKE) test-long
 	$(MAKE) test-proofs
+	BARNABAS_PURE_PYTHON=1 $(MAKE) test
 	$(MAKE) simulate simulate-restored simulate-upgrades simulate-clients simulate-permissions
-	$(MAKE) mutants
+	$(MAKE) fuzz mutants
 	SOAK=60 $(MAKE) interop
 	$(MAKE) hosts
 
@@ -63,6 +65,10 @@ simulate-permissions: $(VENV)/installed-dev
 # The client library alone against unkind brokers of all releases of Apache Kafka since 2.1: SEEDS=n from FIRST=n on.
 simulate-clients: $(VENV)/installed-dev
 	$(BIN)/python -m tests.simulation.client.conversation $(or $(FIRST),1) $(or $(SEEDS),50)
+
+# Gives damaged batches to the compiled module, under sanitizers: SEEDS=n from FIRST=n on. It needs a C compiler and libasan.
+fuzz: $(VENV)/installed-dev
+	$(BIN)/python tests/support/record_fuzz.py $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),100000)
 
 # Checks that the simulation finds every deliberate bug. It takes about a quarter of an hour, and longer once seeds are stale.
 # `python -m tests.simulation.mutants WORD` prints a new seed for each bug with that word in its name.
@@ -106,18 +112,19 @@ messages: $(VENV)/installed-dev
 
 clean:
 	rm -rf $(VENV) .barnabas .cache build dist *.egg-info src/*.egg-info .mypy_cache .ruff_cache .hypothesis .import_linter_cache
+	rm -f protocol/records/*.so
 	find . -name __pycache__ -prune -exec rm -rf {} +
 
 $(VENV)/bin/python:
 	$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) and "Barnabas needs Python 3.11 or newer; set PYTHON=")'
 	$(PYTHON) -m venv $(VENV)
 
-$(VENV)/installed: pyproject.toml | $(VENV)/bin/python
+$(VENV)/installed: $(BUILT_FROM) | $(VENV)/bin/python
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable .
 	$(COMPILE)
 	touch $@
 
-$(VENV)/installed-dev: pyproject.toml | $(VENV)/bin/python
+$(VENV)/installed-dev: $(BUILT_FROM) | $(VENV)/bin/python
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '.[dev]'
 	$(COMPILE)
 	touch $@ $(VENV)/installed
