@@ -25,7 +25,7 @@ def _no_forgotten_clients() -> Iterator[None]:
     gc.collect()
 
 
-@pytest.fixture(scope="package", autouse=True)
+@pytest.fixture(scope="session", autouse=True)
 def _quick_starts() -> Iterator[None]:
     """Clusters begin with a process that has imported everything. The manual's recipes run without that."""
 
