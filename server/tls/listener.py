@@ -20,7 +20,7 @@ from barnabas.server.tls.principal_mapping import distinguished_name, subject_of
 from barnabas.server.tls.profile import CLIENT_AUTH, Profile
 from barnabas.server.tls.renewal import RenewedContext
 
-log = get_logger("barnabas.server.tls.listener")
+log = get_logger("barnabas.server.tls")
 
 _HANDSHAKE_SECONDS: Final = 60.0
 

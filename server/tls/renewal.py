@@ -35,7 +35,7 @@ from barnabas.server.tls.fitness import (
 )
 from barnabas.server.tls.profile import Profile
 
-log = get_logger("barnabas.server.tls.renewal")
+log = get_logger("barnabas.server.tls")
 
 _CLIENT_CERTIFICATES: Final = {
     "none": ssl.CERT_NONE,
