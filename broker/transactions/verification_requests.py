@@ -113,7 +113,7 @@ class TransactionQuestions:
         """Asks the coordinators of this broker (`AddPartitionsToTxnHandler.answer`)."""
 
     def ask(self, question: Question, then: Then) -> None:
-        """See `transaction_verification.Coordinators`."""
+        """See `verification.Coordinators`."""
         coordinator = self._coordinator_of(question.transactional_id)
         if coordinator is None:
             then(ErrorCode.COORDINATOR_NOT_AVAILABLE)

@@ -1,4 +1,4 @@
-"""Carries a producer's batches to their leaders and brings the answers back: the shell of `batcher`."""
+"""Carries a producer's batches to their leaders and brings the answers back: the shell of `accumulator`."""
 
 from __future__ import annotations
 

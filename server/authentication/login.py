@@ -2,8 +2,8 @@
 (SaslAuthenticate).
 
 As in Apache Kafka, PLAIN takes its users and passwords from the listener's settings, and SCRAM takes them from the
-cluster's metadata. `bearer` handles OAUTHBEARER tokens. The listener's settings also hold the name and password with
-which a node logs in to other nodes:
+cluster's metadata. `oauthbearer` handles OAUTHBEARER tokens. The listener's settings also hold the name and password
+with which a node logs in to other nodes:
 
     listener.name.sasl_ssl.plain.sasl.jaas.config=...PlainLoginModule required \\
         username="node" password="a" user_node="a" user_alice="b";
