@@ -79,7 +79,8 @@ def _argument(argument: Any) -> str:
 
 
 def _row(option: Any) -> list[str]:
-    *others, last = [*option.opts, *option.secondary_opts]
+    names: list[str] = [*option.opts, *option.secondary_opts]
+    *others, last = names
     return [", ".join(map(code, [*others, _with_value(option, last)])), _default(option), _meaning(option)]
 
 
@@ -94,7 +95,7 @@ def _choices(parameter: Any) -> list[str]:
     if "|" in (parameter.metavar or ""):
         return list(parameter.metavar.split("|"))
     annotation = parameter.type_descriptor.annotation
-    kinds = [kind for kind in (annotation, *get_args(annotation)) if isinstance(kind, EnumType)]
+    kinds: list[Any] = [kind for kind in (annotation, *get_args(annotation)) if isinstance(kind, EnumType)]
     return [_text(choice) for kind in kinds for choice in kind]
 
 

@@ -21,7 +21,9 @@ class BlockingMethods(griffe.Extension):
             for name, member in list(cls.members.items()):
                 call = member.value if isinstance(member, griffe.Attribute) else None
                 if isinstance(call, griffe.ExprCall) and str(call.function) in _WRAPPERS:
-                    wrapped = pkg.modules_collection[call.arguments[0].canonical_path]
+                    (target,) = call.arguments
+                    assert isinstance(target, griffe.Expr)
+                    wrapped = pkg.modules_collection[target.canonical_path]
                     method = copy.copy(wrapped.final_target if wrapped.is_alias else wrapped)
                     method.labels = method.labels - {"async"}
                     method.lineno, method.endlineno = member.lineno, member.endlineno

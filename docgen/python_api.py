@@ -20,6 +20,7 @@ from barnabas.client.admin_types import ClockReading, GroupMember, LogDirectoryD
 from barnabas.client.metadata import Node, PartitionView
 from barnabas.client.offsets import ListedOffset
 from barnabas.client.producer.receipts import Receipt
+from barnabas.client.schemas.rest import BlockingRegistry
 from barnabas.client.security import SecuritySettings
 from barnabas.local.in_thread import EmbeddedError
 from barnabas.local.secure.access import ClientAccess
@@ -33,6 +34,9 @@ _DETAILS: Final = """\
 The site that `make docs` builds shows the signature and the full description of each name below. So does Python's
 `help()`."""
 
+_OPAQUE: Final = (client.Cluster,)
+"""Users only create these and pass them on. Their methods are for the clients."""
+
 
 @dataclass(frozen=True)
 class Page:
@@ -45,7 +49,7 @@ class Page:
 
     def text(self) -> str:
         rows = [
-            [f"[{markdown.code(name)}](#{path})", markdown.first_sentence(inspect.getdoc(value) or "")]
+            [f"[{markdown.code(name)}](#{path})", markdown.first_sentence(value.__doc__ or "")]
             for name, path, value in self.entries()
         ]
         return markdown.page(
@@ -54,16 +58,22 @@ class Page:
             self.introduction,
             markdown.table(["name", "summary"], rows),
             _DETAILS,
-            *(f"::: {path}" for path in self.objects),
+            *(_directive(path, value) for path, value in self.objects.items()),
         )
 
     def entries(self) -> Iterator[tuple[str, str, Any]]:
         """Each class, function, method and property on the page: its short name, its path, and the object."""
         for path, value in self.objects.items():
             yield value.__name__, path, value
-            if inspect.isclass(value) and not issubclass(value, BaseException):
+            if inspect.isclass(value) and not issubclass(value, BaseException) and value not in _OPAQUE:
                 for name, member in _members(value).items():
                     yield f"{value.__name__}.{name}", f"{path}.{name}", member
+
+
+def _directive(path: str, value: Any) -> str:
+    if value in _OPAQUE:
+        return f"::: {path}\n    options: {{members: false, inherited_members: false}}"
+    return f"::: {path}"
 
 
 def _members(cls: type) -> dict[str, Any]:
@@ -77,6 +87,10 @@ def _members(cls: type) -> dict[str, Any]:
     }
 
 
+def _exported(module: ModuleType) -> list[str]:
+    return list(module.__all__)
+
+
 def _named(module: ModuleType, *names: str) -> dict[str, Any]:
     """These classes and functions under the module's path. Constants are left out."""
     return {f"{module.__name__}.{name}": value for name in names if callable(value := getattr(module, name))}
@@ -87,8 +101,8 @@ def _unexported(*classes: type) -> dict[str, Any]:
     return {f"{cls.__module__}.{cls.__name__}": cls for cls in classes}
 
 
-_ACLS: Final = [name for name in client.__all__ if name.startswith("Acl")]
-_OF_CLIENT: Final = [name for name in client.__all__ if name not in (*admin.__all__, *_ACLS)]
+_ACLS: Final = [name for name in _exported(client) if name.startswith("Acl")]
+_OF_CLIENT: Final = [name for name in _exported(client) if name not in (*_exported(admin), *_ACLS)]
 _ERRORS: Final = [name for name in _OF_CLIENT if issubclass(getattr(client, name), BaseException)]
 
 PAGES: Final = (
@@ -109,7 +123,7 @@ PAGES: Final = (
         "The admin client, with its arguments and results. Import the `Acl` classes from `barnabas.client`.\n"
         "[Administer from Python](../../applications/admin.md) has examples.",
         {
-            **_named(admin, *admin.__all__),
+            **_named(admin, *_exported(admin)),
             **_named(client, *_ACLS),
             **_unexported(ClockReading, DelegationToken, GroupMember, ListedOffset, LogDirectoryDescription),
             **_unexported(Node, PartitionView, SetAsideLog),
@@ -127,7 +141,7 @@ PAGES: Final = (
         schemas,
         "The client of a schema registry, and the serializers that use it.\n"
         "[The schema registry](../../applications/schema-registry.md#from-python) has examples.",
-        _named(schemas, "SchemaRegistry", *schemas.__all__),
+        {**_named(schemas, "SchemaRegistry", *_exported(schemas)), **_unexported(BlockingRegistry)},
     ),
     Page(
         "testing.md",
@@ -135,7 +149,7 @@ PAGES: Final = (
         "Clusters for tests. The pytest fixture `barnabas` is a `Kafka`.\n"
         "[Test your application](../../applications/testing.md) has examples.",
         {
-            **_named(testing, *testing.__all__),
+            **_named(testing, *_exported(testing)),
             **_unexported(Kafka, Cluster, ClusterNode, ClientAccess, ClusterError, EmbeddedError),
             **_named(containers, "KafkaContainer", "RedpandaContainer"),
         },

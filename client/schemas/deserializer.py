@@ -62,6 +62,7 @@ class SchemaDeserializer(RecordDeserializer[T], Generic[T]):
         self._lookups: Final = Lookups()
 
     def decode(self, data: bytes | None, record: ConsumerRecord, *, is_key: bool) -> T:
+        """The key or value with these bytes, or None for None. The consumer calls this."""
         if data is None:
             return None  # type: ignore[return-value]  # a record without a value, whatever the type
         id, content = split(data, record.headers, is_key=is_key)

@@ -89,6 +89,7 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
         self._lookups: Final = Lookups()
 
     def encode(self, value: T | None, topic: str, *, is_key: bool) -> bytes | None:
+        """The bytes of a key or value, or None for None. The producer calls this."""
         if value is None:
             return None
         encoder = self._encoders.get((topic, is_key))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 import re
 from functools import cache
 
@@ -99,7 +98,8 @@ def test_every_module_says_what_it_is():
 def test_every_public_class_and_method_has_a_docstring():
     entries = {path: value for page in python_api.PAGES for _, path, value in page.entries()}
     assert {"barnabas.client.admin.Admin.create_topics", "barnabas.client.blocking.Consumer.commit"} <= entries.keys()
-    assert [path for path, value in entries.items() if not inspect.getdoc(value)] == []
+    made_up = re.compile(r"\w+(\(.*\))?")  # a dataclass without a docstring gets its signature
+    assert [path for path, value in entries.items() if not value.__doc__ or made_up.fullmatch(value.__doc__)] == []
 
 
 def test_every_setting_that_kafka_lacks_has_a_meaning():
