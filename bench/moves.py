@@ -10,8 +10,8 @@ from typing import Any, Final
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from barnabas.cli.reassign import throttles
 from barnabas.client.blocking import Admin
+from barnabas.operations.reassignment import throttles
 from bench import loads
 from bench.clusters import Start, System
 from bench.ready import Results, ready

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from barnabas.client.offsets import Place
+
 _NAMES: Final = ("B", "kB", "MB", "GB", "TB", "PB")
 
 
@@ -33,3 +35,13 @@ def bytes_text(count: float) -> str:
         count /= 1000
         power += 1
     return f"{count:.1f}".removesuffix(".0") + f" {_NAMES[power]}"
+
+
+def name_of(place: Place) -> str:
+    """A partition's name, as Kafka's tools write it."""
+    return f"{place[0]}-{place[1]}"
+
+
+def listed_partitions(places: Iterable[Place]) -> str:
+    """`orders-0, orders-1`; only the first five of many."""
+    return listed(map(name_of, places), most=5)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -10,14 +9,14 @@ import typer
 
 from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.arguments.quantities import parse_bytes
-from barnabas.cli.balance.load import ClusterLoad
-from barnabas.cli.balance.moves import look_at_idle, offer
+from barnabas.cli.balance.moves import offer
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
-from barnabas.cli.failures import CommandError
-from barnabas.cli.reassign.plan import save_plan
-from barnabas.client.offsets import Place
-from barnabas.metadata.placement.balancing import Move, balance
+from barnabas.operations.balance.planning import (
+    look_at_idle,
+    plan_for,
+)
+from barnabas.operations.reassignment.plan import save_plan
 
 LOOK_SECONDS: Final = 5.0
 
@@ -65,13 +64,3 @@ def even_out(
     if save is not None:
         save_plan(save, {move.key: move.after for move in plan})
     offer(access, load, plan, yes=yes, rate=rate, wait=wait, as_json=as_json)
-
-
-def plan_for(load: ClusterLoad, topics: Collection[str] = ()) -> list[Move[Place]]:
-    """The moves that even out the cluster, for these topics or for all. Raises CommandError for an unknown topic."""
-    unknown = set(topics).difference(partition.key[0] for partition in load.partitions)
-    if unknown:
-        raise CommandError(f"there is no topic {min(unknown)}; `barnabas topic list` shows them")
-    others = {partition.key for partition in load.partitions if topics and partition.key[0] not in topics}
-    fixed = others | load.without_leader | load.moving.keys()
-    return load.possible(balance(load.brokers.values(), load.partitions, fixed=fixed))

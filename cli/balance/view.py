@@ -3,42 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any, Final
 
-from barnabas.cli.balance.load import ClusterLoad
 from barnabas.cli.terminal.output import show_table
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import Move
-from barnabas.operations.wording import bytes_text
+from barnabas.operations.balance.load import ClusterLoad
+from barnabas.operations.balance.planning import (
+    Share,
+    shares,
+    state_of,
+)
+from barnabas.operations.wording import bytes_text, counted, name_of
 
 _ROWS: Final = 20
-
-
-@dataclass(slots=True)
-class Share:
-    """A broker's load: its preferred leaderships, its replicas, their size, and the bytes written per second."""
-
-    leaders: int = 0
-    replicas: int = 0
-    bytes: int = 0
-    rate: float = 0.0
-
-
-def shares(load: ClusterLoad, plan: Iterable[Move[Place]] = ()) -> dict[int, Share]:
-    """The share of each broker after the plan."""
-    after = {move.key: move.after for move in plan}
-    found = {broker: Share() for broker in sorted(load.brokers)}
-    for partition in load.partitions:
-        replicas = after.get(partition.key, partition.replicas)
-        for broker in replicas:
-            share = found[broker]
-            share.leaders += broker == replicas[0]
-            share.replicas += 1
-            share.bytes += partition.size
-            share.rate += partition.rate
-    return found
 
 
 def show_plan(load: ClusterLoad, plan: Sequence[Move[Place]]) -> None:
@@ -112,33 +91,11 @@ def summary(plan: Sequence[Move[Place]]) -> str:
     leaders = len(plan) - len(moving)
     parts = []
     if moving:
-        parts.append(
-            f"{counted(len(moving))} to other brokers ({bytes_text(sum(move.bytes for move in plan))} to copy)"
-        )
+        size = bytes_text(sum(move.bytes for move in plan))
+        parts.append(f"{counted(len(moving), 'partition')} to other brokers ({size} to copy)")
     if leaders:
-        parts.append(f"the leadership of {counted(leaders)}")
+        parts.append(f"the leadership of {counted(leaders, 'partition')}")
     return " and ".join(parts)
-
-
-def counted(partitions: int) -> str:
-    """A number of partitions in words."""
-    return f"{partitions} partition" + "s" * (partitions != 1)
-
-
-def name_of(place: Place) -> str:
-    """A partition's name, as Kafka's tools write it."""
-    return f"{place[0]}-{place[1]}"
-
-
-def state_of(load: ClusterLoad, broker: int) -> str:
-    """A broker as the planner sees it."""
-    if broker in load.unregistered:
-        return "unregistered"
-    if broker in load.down:
-        return "down"
-    if broker in load.silent:
-        return "silent"
-    return "leaves" if load.brokers[broker].leaves else "active"
 
 
 def _share_facts(load: ClusterLoad, share: Share) -> Mapping[str, Any]:

@@ -8,20 +8,26 @@ import typer
 
 from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.arguments.quantities import parse_bytes
-from barnabas.cli.balance.command import LOOK_SECONDS, Throttle, Wait, Watch, plan_for
-from barnabas.cli.balance.load import ClusterLoad, look
-from barnabas.cli.balance.moves import FirstStep, listed, look_at_idle, offer, with_errors
-from barnabas.cli.balance.view import counted, move_facts, name_of
-from barnabas.cli.broker.cordon import is_cordoned, uncordon
-from barnabas.cli.broker.drain import Drained, check_up, drain, undo
+from barnabas.cli.balance.command import LOOK_SECONDS, Throttle, Wait, Watch
+from barnabas.cli.balance.moves import FirstStep, offer, with_errors
+from barnabas.cli.balance.view import move_facts
 from barnabas.cli.confirmation import Yes, confirm
 from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.operating import operate
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.terminal.output import show_failures, show_json
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
-from barnabas.operations.wording import bytes_text
+from barnabas.client.offsets import Place
+from barnabas.metadata.placement.balancing import Move
+from barnabas.operations.balance.load import ClusterLoad
+from barnabas.operations.balance.planning import (
+    plan_to_fill,
+)
+from barnabas.operations.cordon import is_cordoned, uncordon
+from barnabas.operations.drain import Drained, drain, undo
+from barnabas.operations.wording import bytes_text, counted, listed_partitions
 
 app = noun("Empty a broker, or fill a new one.")
 
@@ -58,7 +64,7 @@ def drain_broker(
     rate = None if throttle is None else parse_bytes(throttle, "--throttle")
     wait = wait or rate is not None
     confirm(access, f"Drain broker {broker}", "All its replicas are copied to other brokers.", yes=yes)
-    done = with_admin(access, lambda admin: drain(admin, broker, rate=rate, wait=wait))
+    done = operate(access, lambda admin, report: drain(admin, broker, rate=rate, wait=wait, report=report))
     if as_json:
         facts = move_facts(done.moves)
         show_json(
@@ -73,7 +79,7 @@ def drain_broker(
     else:
         say(_drained_text(broker, done))
     if done.stuck:
-        names = listed([name_of(place) for place in done.stuck])
+        names = listed_partitions(done.stuck)
         say(
             f"barnabas: {names} cannot leave broker {broker}: no broker that is up has all their records. "
             "`barnabas topic describe` names those that have them; start one of them",
@@ -97,18 +103,18 @@ def _drained_text(broker: int, done: Drained) -> str:
     size = f" ({bytes_text(sum(move.bytes for move in done.moves))} to copy)" if done.moves else ""
     then = "is empty" if done.is_down else "can be stopped"
     return (
-        f"{counted(moving)} on the way from broker {broker} to others{size}; "
+        f"{counted(moving, 'partition')} on the way from broker {broker} to others{size}; "
         f"`barnabas broker drain {broker} --wait` returns when it {then}"
     )
 
 
 def _undo(access: Access, broker: int, *, as_json: bool) -> None:
-    stayed = with_admin(access, lambda admin: undo(admin, broker))
+    stayed = operate(access, lambda admin, report: undo(admin, broker, report=report))
     if as_json:
         places = [{"topic": topic, "partition": index} for topic, index in stayed]
         show_json({"broker": broker, "partitions_kept": places})
         return
-    kept = f", and keeps {counted(len(stayed))} that had not left yet" if stayed else ""
+    kept = f", and keeps {counted(len(stayed), 'partition')} that had not left yet" if stayed else ""
     say(f"broker {broker} takes replicas again{kept}; `barnabas broker add {broker}` gives it a fair share")
 
 
@@ -130,20 +136,14 @@ def add_broker(
     """
     rate = None if throttle is None else parse_bytes(throttle, "--throttle")
 
-    async def prepare(admin: Admin) -> tuple[ClusterLoad, bool]:
-        check_up(await look_at_idle(admin, 0), broker)
-        load = (await look(admin, watch)).with_broker(broker, takes=True, leaves=False)
-        return load, await is_cordoned(admin, broker)
+    async def prepare(admin: Admin) -> tuple[ClusterLoad, list[Move[Place]], bool]:
+        load, plan = await plan_to_fill(admin, broker, watch)
+        return load, plan, await is_cordoned(admin, broker)
 
     async def lift_cordon(admin: Admin) -> None:
         if await uncordon(admin, broker):
             say(f"broker {broker} was cordoned, and takes new replicas again", err=True)
 
-    load, cordoned = with_admin(access, prepare)
+    load, plan, cordoned = with_admin(access, prepare)
     first = FirstStep(f"Let broker {broker} take new replicas again", lift_cordon) if cordoned else None
-    plan = [
-        move
-        for move in plan_for(load)
-        if broker in (*move.before, *move.after) or set(move.before) == set(move.after)  # a reorder copies nothing
-    ]
     offer(access, load, plan, yes=yes, rate=rate, wait=wait, as_json=as_json, first=first)

@@ -13,12 +13,13 @@ from barnabas.cli.confirmation import Yes, confirm, named
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import UsageError
-from barnabas.cli.group.reset_offsets import fetch_plan, parse_target, show_plan
+from barnabas.cli.group.reset_offsets import parse_target, show_plan
 from barnabas.cli.group.view import fetch_lags, show_descriptions, show_lags, show_list
 from barnabas.cli.terminal.output import Done, show_outcomes
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
+from barnabas.operations import offsets
 
 app = noun("Show and change consumer groups and their offsets.")
 
@@ -118,7 +119,7 @@ def reset_offsets(
     wanted = parse_places(topic)
     if not wanted and not all_topics and not target.places:
         raise UsageError("which topics? Give --topic, --all-topics or --from-file")
-    plan = with_admin(access, lambda admin: fetch_plan(admin, group, target, wanted, execute=execute))
+    plan = with_admin(access, lambda admin: offsets.reset_offsets(admin, group, target, wanted, execute=execute))
     show_plan(plan, executed=execute, as_json=as_json)
 
 

@@ -11,6 +11,7 @@ from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin, GroupDescription, GroupListing
 from barnabas.client.errors import ClientError
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.operations.offsets import is_wanted
 from barnabas.operations.snapshot import ELECTION_SECONDS
 
 
@@ -123,11 +124,6 @@ async def fetch_lags(admin: Admin, groups: Iterable[str], wanted: Mapping[str, C
                 )
             )
     return lags
-
-
-def is_wanted(place: Place, wanted: Mapping[str, Collection[int]]) -> bool:
-    """Whether a partition was asked for. An empty selection of topics or of partitions means all of them."""
-    return not wanted or (place[0] in wanted and (not wanted[place[0]] or place[1] in wanted[place[0]]))
 
 
 def show_lags(lags: Lags, *, as_json: bool) -> None:

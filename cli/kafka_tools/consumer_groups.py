@@ -11,12 +11,13 @@ from typing import Final
 from barnabas.cli.arguments.options import parse_places
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import UsageError
-from barnabas.cli.group.reset_offsets import fetch_plan, parse_target
+from barnabas.cli.group.reset_offsets import parse_target
 from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.group_tables import describe
 from barnabas.cli.kafka_tools.options import Options, all_good, good, table
 from barnabas.client.admin import Admin, GroupListing
 from barnabas.client.errors import ClientError
+from barnabas.operations import offsets
 
 _TARGETS: Final = ("--to-earliest", "--to-latest", "--to-current")
 _TARGETS_WITH_NUMBER: Final = ("--to-offset", "--shift-by")
@@ -140,7 +141,9 @@ async def _reset(found: Namespace, admin: Admin) -> None:
         duration_text=found.by_duration,
         file=None if found.from_file is None else Path(found.from_file),
     )
-    plans = {name: await fetch_plan(admin, name, target_of(group=name), wanted, execute=False) for name in names}
+    plans = {
+        name: await offsets.reset_offsets(admin, name, target_of(group=name), wanted, execute=False) for name in names
+    }
     for name, plan in plans.items() if found.execute else ():
         all_good((await admin.alter_group_offsets(name, {move.place: move.after for move in plan})).values())
     rows = [(name, *move.place, move.after) for name, plan in plans.items() for move in plan]

@@ -13,9 +13,9 @@ from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError
 from barnabas.cli.kafka_tools.connection import access_of, cluster_id_of
 from barnabas.cli.kafka_tools.options import Options
-from barnabas.cli.metadata.backup import owner_of
 from barnabas.client.admin import Admin, QuorumDescription, QuorumReplica
 from barnabas.net.addresses import host_port_text
+from barnabas.operations.backup.archive import owner_of
 from barnabas.protocol.types import uuid_text
 from barnabas.server.quorum.metadata_directory import metadata_home
 from barnabas.server.settings.endpoints import advertised_listeners, controller_listener_names

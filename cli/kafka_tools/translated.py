@@ -42,7 +42,7 @@ def storage(arguments: Sequence[str]) -> list[str] | None:
 
 def _show_directories(config: Path) -> None:
     """Raises CommandError if a directory is not formatted. Scripts use that to decide whether to format."""
-    from barnabas.cli.metadata.backup import owner_of
+    from barnabas.operations.backup.archive import owner_of
     from barnabas.protocol.types import uuid_text
     from barnabas.server.settings.log_dirs import log_directories
     from barnabas.server.settings.settings import Settings

@@ -5,20 +5,25 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from dataclasses import fields
+from functools import partial
 from pathlib import Path
 from typing import Annotated, Any, Final
 
 import typer
 
 from barnabas.cli.arguments.options import noun
-from barnabas.cli.confirmation import Yes
+from barnabas.cli.confirmation import Yes, ask
+from barnabas.cli.connection.operating import Printer
+from barnabas.cli.connection.session import in_trio
 from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.log.secrets import shown_setting, without_secrets
 from barnabas.cli.log.values import readable
-from barnabas.cli.metadata.files import MetadataFiles
 from barnabas.cli.terminal.wrapping import say
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import MetadataRecordError, ResourceType
+from barnabas.operations.backup.archive import Backup
+from barnabas.operations.backup.files import MetadataFiles
+from barnabas.operations.backup.restore import prepare_restore
 
 app = noun("Read, back up and restore the cluster's metadata in a node's files.")
 
@@ -73,8 +78,6 @@ def backup(path: MetadataPath, file: Annotated[Path, typer.Argument(metavar="FIL
 
     Keep the file as secret as the directory: it has the keys of users, and passwords from `barnabas config alter`.
     """
-    from barnabas.cli.metadata.backup import Backup
-
     taken = Backup.take(path)
     taken.write(file)
     say(f"{file}: {len(taken.image.topics)} topics of cluster {taken.cluster_id}, up to offset {taken.end.offset}")
@@ -90,9 +93,14 @@ def restore(
 
     Shows what will be lost before it changes anything. The current metadata is kept next to the restored metadata.
     """
-    from barnabas.cli.metadata.restore import restore_controller
-
-    restore_controller(file, config, ask=not yes)
+    ready = in_trio(partial(prepare_restore, Backup.read(file), config, report=Printer().report))
+    for line in ready.losses:
+        say(line, err=True)
+    ask(f"Restore {ready.directory}?", yes=yes, otherwise="nothing was restored")
+    before = ready.run()
+    say(f"{ready.directory} has the metadata up to offset {ready.backup.end.offset}")
+    if before is not None:
+        say(f"the previous metadata is in {before}")
 
 
 @app.command()

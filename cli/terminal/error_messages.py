@@ -20,6 +20,7 @@ from barnabas.client.errors import (
 )
 from barnabas.client.network.connection import ConnectionLost
 from barnabas.local.errors import CertificateError
+from barnabas.operations.errors import InvalidInput, MovesInProgress, NothingCommitted, OperationError
 from barnabas.protocol.errors import ErrorCode
 
 # Advice for errors whose own text gives no advice.
@@ -76,6 +77,13 @@ def explain(error: BaseException) -> Failure | None:
     match error:
         case CommandError():
             return Failure(str(error), error.code)
+        case MovesInProgress():
+            advice = "wait for them (`barnabas reassign list`), or stop them (`barnabas reassign cancel`)"
+            return Failure(f"{error}: {advice}. Nothing was moved.", EXIT_FAILED)
+        case NothingCommitted():
+            return Failure(f"{error}; name topics with --topic", EXIT_FAILED)
+        case OperationError():
+            return Failure(str(error), EXIT_USAGE if isinstance(error, InvalidInput) else EXIT_FAILED)
         case ConfigurationError():
             return Failure(str(error), EXIT_USAGE)
         case TimedOut() if (refusal := _REFUSAL.search(str(error))) and refusal[1] in ErrorCode.__members__:

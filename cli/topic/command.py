@@ -19,6 +19,7 @@ from barnabas.cli.topic import trim as topic_trim
 from barnabas.cli.topic.view import add_moves, fetch_topics, show_descriptions, show_list
 from barnabas.client.admin import TOPIC, Admin, CreatedTopic, NewTopic, TopicDescription
 from barnabas.client.errors import BrokerError
+from barnabas.operations.trim import execute_trim, plan_trim
 from barnabas.protocol.errors import ErrorCode
 
 app = noun("Topics and their partitions.")
@@ -175,10 +176,10 @@ def trim(
         raise UsageError("which records? Give one of --to-latest, --to-offset, --to-datetime, --by-duration")
     target = parse_target(latest=to_latest, offset=to_offset, datetime_text=to_datetime, duration_text=by_duration)
     wanted = parse_places(topics, "TOPIC")
-    trims = with_admin(access, lambda admin: topic_trim.plan(admin, wanted, target))
+    trims = with_admin(access, lambda admin: plan_trim(admin, wanted, target))
     if not yes:
         topic_trim.confirm(trims)
-    topic_trim.show(with_admin(access, lambda admin: topic_trim.execute(admin, trims)), as_json=as_json)
+    topic_trim.show(with_admin(access, lambda admin: execute_trim(admin, trims)), as_json=as_json)
 
 
 @dataclass(frozen=True, slots=True)

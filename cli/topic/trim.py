@@ -1,40 +1,13 @@
-"""`barnabas topic trim`: finds the records to delete, and deletes them."""
+"""`barnabas topic trim`: asks before records are deleted, and prints the result."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Sequence
 from typing import Any
 
 from barnabas.cli.confirmation import ask
-from barnabas.cli.group.reset_offsets import Target, offsets_of, places_of
 from barnabas.cli.terminal.output import error_json, show_failures, show_json, show_table
-from barnabas.client.admin import Admin
-from barnabas.client.errors import ClientError
-from barnabas.client.offsets import Place
-
-
-@dataclass(frozen=True, slots=True)
-class Trim:
-    """The result for one partition: its log starts at `after` instead of `before`, or an error."""
-
-    place: Place
-    before: int
-    after: int
-    error: ClientError | None = None
-
-    @property
-    def offsets(self) -> int:
-        """The number of offsets that are deleted. Some may have no record, such as those of transaction markers."""
-        return self.after - self.before
-
-
-async def plan(admin: Admin, wanted: Mapping[str, Sequence[int]], target: Target) -> list[Trim]:
-    """The new start of each partition's log for this `target`."""
-    places = sorted(await places_of(admin, target, wanted, {}))
-    before = await offsets_of(admin, Target("earliest"), places, {})
-    after = await offsets_of(admin, target, places, {})
-    return [Trim(place, before[place], max(after[place], before[place])) for place in places]
+from barnabas.operations.trim import Trim
 
 
 def confirm(trims: Sequence[Trim]) -> None:
@@ -44,16 +17,6 @@ def confirm(trims: Sequence[Trim]) -> None:
         return
     question = f"Delete the records at {offsets} offsets of {partitions} partition{'s' * (partitions > 1)}, for good?"
     ask(question, otherwise="nothing was deleted")
-
-
-async def execute(admin: Admin, trims: Sequence[Trim]) -> list[Trim]:
-    """Delete the records, and say where each log starts now."""
-    done = await admin.delete_records({each.place: each.after for each in trims if each.offsets})
-    outcomes = [done.get(each.place, each.after) for each in trims]
-    return [
-        replace(each, error=outcome) if isinstance(outcome, ClientError) else replace(each, after=outcome)
-        for each, outcome in zip(trims, outcomes, strict=True)
-    ]
 
 
 def show(trims: Sequence[Trim], *, as_json: bool) -> None:

@@ -8,8 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.broker import drain
-from barnabas.cli.reassign.plan import read_plan
 from barnabas.client.admin import (
     BROKER,
     BrokerDescription,
@@ -23,6 +21,8 @@ from barnabas.client.admin import (
 from barnabas.client.admin_types import BrokerDisks, LogDirectoryDescription
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import NO_LEADER, Node
+from barnabas.operations import drain
+from barnabas.operations.reassignment.plan import read_plan
 from barnabas.protocol.errors import ErrorCode
 from tests.support.cli.command_harness import FakeAdmin, Run, partition
 

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.failures import CommandError
-from barnabas.cli.metadata.backup import Backup, losses
-from barnabas.cli.metadata.files import MetadataFiles
 from barnabas.metadata.log_epochs import LogEpochs
 from barnabas.metadata.records import ConfigRecord, MetadataRecord, encode_record
+from barnabas.operations.backup.archive import Backup, losses
+from barnabas.operations.backup.files import MetadataFiles
+from barnabas.operations.errors import OperationError
 from barnabas.protocol.records.builder import build_batch
 from barnabas.raft.checkpoint import FIRST, checkpoint_name, encode_checkpoint
 from barnabas.raft.log_view import EpochOffset
@@ -145,12 +145,12 @@ def test_a_restore_takes_no_directory_for_another(controller: Path, tmp_path: Pa
     backup = Backup.take(controller)
     backup.restore(tmp_path / "new-disk", 1, is_broker=False)
     assert (tmp_path / "new-disk" / "meta.properties").read_bytes() == (controller / "meta.properties").read_bytes()
-    with pytest.raises(CommandError, match="an empty disk would pass"):
+    with pytest.raises(OperationError, match="an empty disk would pass"):
         backup.restore(tmp_path / "of-a-broker", 1, is_broker=True)
-    with pytest.raises(CommandError, match="node 2 was no controller"):
+    with pytest.raises(OperationError, match="node 2 was no controller"):
         backup.restore(controller, 2, is_broker=False)
     (controller / "meta.properties").write_bytes(MetaProperties("another", 1, bytes(15) + b"\x07").to_file())
-    with pytest.raises(CommandError, match="belongs to node 1 of cluster another"):
+    with pytest.raises(OperationError, match="belongs to node 1 of cluster another"):
         backup.restore(controller, 1, is_broker=False)
 
 
@@ -160,5 +160,5 @@ def test_a_file_that_is_no_whole_backup_is_refused(controller: Path, tmp_path: P
     whole = file.read_bytes()
     for damaged in (b"", b"text", whole[:1500], whole.replace(b"orders", b"0rders")):
         file.write_bytes(damaged)
-        with pytest.raises(CommandError, match="is not a whole backup"):
+        with pytest.raises(OperationError, match="is not a whole backup"):
             Backup.read(file)

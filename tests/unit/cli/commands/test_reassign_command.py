@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from barnabas.cli.reassign.placement import proposed
-from barnabas.cli.reassign.plan import plan_document, read_plan
 from barnabas.client.admin import OngoingReassignment
 from barnabas.client.errors import BrokerError
+from barnabas.operations.reassignment.placement import proposed
+from barnabas.operations.reassignment.plan import plan_document, read_plan
 from barnabas.protocol.errors import ErrorCode
 from tests.support.cli.command_harness import FakeAdmin, Run, partition
 

@@ -1,4 +1,4 @@
-"""Makes the plan of `barnabas reassign generate`: equal shares of replicas and leaders, and few moves. Pure.
+"""Proposes a plan: equal shares of replicas and leaders, and few moves. Pure.
 
 The planner of `metadata/placement/balancing.py` does the work. Here the number of replicas may change too. A new
 replica begins on a broker that does not exist, and the planner finds a real one for it.
@@ -10,9 +10,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import count, islice
 from typing import Final
 
-from barnabas.cli.reassign.plan import Plan
 from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import BrokerLoad, PartitionLoad, Tolerance, balance
+from barnabas.operations.reassignment.plan import Plan
 
 _NONE: Final = Tolerance(leaders=0, replicas=0)
 

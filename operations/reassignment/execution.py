@@ -7,19 +7,18 @@ from typing import Final
 
 import trio
 
-from barnabas.cli.reassign import directories, throttles
-from barnabas.cli.reassign.directories import Directories
-from barnabas.cli.reassign.plan import Plan
-from barnabas.cli.reassign.progress import Movements, look
-from barnabas.cli.terminal.progress import is_watched, progress_bar
-from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import TOPIC, Admin, OngoingReassignment
 from barnabas.client.errors import BrokerError
 from barnabas.client.metadata import NO_LEADER
 from barnabas.client.offsets import Place
+from barnabas.operations.events import LeftMoving, Notice, Progress, Report
+from barnabas.operations.reassignment import directories, throttles
+from barnabas.operations.reassignment.directories import Directories
+from barnabas.operations.reassignment.plan import Plan
+from barnabas.operations.reassignment.progress import Movements, look
 
 _LOOK_SECONDS: Final = 0.5
-_ANY_DIRECTORY: Final[Directories] = {}
+ANY_DIRECTORY: Final[Directories] = {}
 
 
 async def begin(
@@ -30,28 +29,29 @@ async def begin(
     *,
     rate: int | None,
     keep_factor: bool = False,
-    paths: Directories = _ANY_DIRECTORY,
+    paths: Directories = ANY_DIRECTORY,
+    report: Report,
 ) -> dict[Place, BrokerError | None]:
     """Start the moves, throttled to `rate` bytes per second on each broker. Any partition may be refused."""
     topics = {topic for topic, _ in target}
-    await _warn_of_refusals(admin, target, current)
+    await _warn_of_refusals(admin, target, current, report)
     try:
         if rate is not None:
-            await throttles.limit(admin, target, current, ongoing, rate)
+            await throttles.limit(admin, target, current, ongoing, rate, report)
         await directories.send_there(admin, directories.only(paths, lambda place, broker: broker not in current[place]))
         started = await admin.alter_partition_reassignments(target, allow_replication_factor_change=not keep_factor)
     except BrokerError:
         if rate is not None:
-            await throttles.remove(admin, topics)
+            await throttles.remove(admin, topics, report)
         raise
     chosen = directories.only(paths, lambda place, _: started[place] is None)
     started |= await directories.send_there(admin, chosen)
     if rate is not None and (refused := topics - {topic for (topic, _), error in started.items() if error is None}):
-        await throttles.remove(admin, refused)
+        await throttles.remove(admin, refused, report)
     return started
 
 
-async def _warn_of_refusals(admin: Admin, target: Plan, current: Plan) -> None:
+async def _warn_of_refusals(admin: Admin, target: Plan, current: Plan, report: Report) -> None:
     """As in Kafka, min.insync.replicas is capped at the number of replicas, and the new ones count at once."""
     fewest: dict[str, int] = {}
     for place, replicas in target.items():
@@ -60,43 +60,45 @@ async def _warn_of_refusals(admin: Admin, target: Plan, current: Plan) -> None:
     for topic, values in (await admin.describe_configs(TOPIC, sorted(fewest))).items() if fewest else ():
         settings = {} if isinstance(values, BrokerError) else {each.name: each.value for each in values}
         if (needed := int(settings.get("min.insync.replicas") or 1)) > fewest[topic]:
-            say(
-                f"barnabas: warning: {topic} has fewer replicas than min.insync.replicas={needed}, so it refuses "
-                f"acks=all while it moves; `barnabas topic alter {topic} --config min.insync.replicas={fewest[topic]}` "
-                "avoids that",
-                err=True,
+            report(
+                Notice(
+                    f"{topic} has fewer replicas than min.insync.replicas={needed}, so it refuses "
+                    f"acks=all while it moves; `barnabas topic alter {topic} --config "
+                    f"min.insync.replicas={fewest[topic]}` avoids that"
+                )
             )
 
 
-async def finish(admin: Admin, places: Iterable[Place], *, limited: bool, paths: Directories = _ANY_DIRECTORY) -> None:
+async def finish(
+    admin: Admin, places: Iterable[Place], *, limited: bool, paths: Directories = ANY_DIRECTORY, report: Report
+) -> None:
     """Wait until these partitions have stopped moving, and then remove any throttles."""
     wanted = set(places)
     if not wanted:
         return
     try:
-        await until_done(admin, wanted, directories.only(paths, lambda place, _: place in wanted))
-    except KeyboardInterrupt:
-        limit = ", with their limit until `barnabas reassign verify` removes it" if limited else ""
-        say(f"barnabas: the moves go on{limit}; `barnabas reassign list` shows them", err=True)
+        await until_done(admin, wanted, directories.only(paths, lambda place, _: place in wanted), report)
+    except (KeyboardInterrupt, trio.Cancelled):
+        report(LeftMoving(limited))
         raise
     if limited:
-        await throttles.remove(admin, {topic for topic, _ in wanted})
+        await throttles.remove(admin, {topic for topic, _ in wanted}, report)
 
 
-async def until_done(admin: Admin, places: Iterable[Place], paths: Directories = _ANY_DIRECTORY) -> None:
-    """Wait until these partitions have stopped moving, and no replica is moving to one of these directories. Shows the
-    progress while it waits.
+async def until_done(admin: Admin, places: Iterable[Place], paths: Directories, report: Report) -> None:
+    """Wait until these partitions have stopped moving, and no replica is moving to one of these directories. Reports
+    the progress while it waits.
     """
     wanted = set(places)
     found = await look(admin)
-    with progress_bar("moving", max(found[1].total, 1), watched=is_watched(prints=False)) as tell:
-        total = found[1].total
-        told: set[str] = set()
-        while wanted.intersection(found[1].partitions):
-            told |= await warn_of_obstacles(admin, wanted, found[1], told=told)
-            tell(total - found[1].total + found[1].copied)
-            await trio.sleep(_LOOK_SECONDS)
-            found = await look(admin, found)
+    total = found[1].total
+    told: set[str] = set()
+    while wanted.intersection(found[1].partitions):
+        told |= await warn_of_obstacles(admin, wanted, found[1], report, told=told)
+        report(Progress(total - found[1].total + found[1].copied, total))
+        await trio.sleep(_LOOK_SECONDS)
+        found = await look(admin, found)
+    report(Progress(total - found[1].total + found[1].copied, total, is_last=True))
     while True:
         away = await directories.not_there(admin, paths)
         if not any(away.values()):
@@ -105,12 +107,12 @@ async def until_done(admin: Admin, places: Iterable[Place], paths: Directories =
 
 
 async def warn_of_obstacles(
-    admin: Admin, wanted: Container[Place], moving: Movements, *, told: Iterable[str] = ()
+    admin: Admin, wanted: Container[Place], moving: Movements, report: Report, *, told: Iterable[str] = ()
 ) -> set[str]:
-    """Print why some of these moves cannot finish, except for the reasons in `told`. Returns the reasons."""
+    """Report why some of these moves cannot finish, except for the reasons in `told`. Returns the reasons."""
     found = await _obstacles(admin, wanted, moving)
     for obstacle in sorted(found.difference(told)):
-        say(f"barnabas: warning: {obstacle}; repair that, or run `barnabas reassign cancel`", err=True)
+        report(Notice(f"{obstacle}; repair that, or run `barnabas reassign cancel`"))
     return found
 
 

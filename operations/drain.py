@@ -10,17 +10,21 @@ from typing import Final
 
 import trio
 
-from barnabas.cli.balance.load import ClusterLoad, look
-from barnabas.cli.balance.moves import carry_out, elect_preferred, listed
-from barnabas.cli.balance.view import name_of
-from barnabas.cli.broker.cordon import cordon, uncordon
-from barnabas.cli.failures import CommandError
-from barnabas.cli.reassign import execution, throttles
-from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import Move, Tolerance, balance, stranded
+from barnabas.operations.balance.load import ClusterLoad, look
+from barnabas.operations.balance.moves import carry_out, elect_preferred
+from barnabas.operations.balance.planning import (
+    check_known,
+    check_up,
+)
+from barnabas.operations.cordon import cordon, uncordon
+from barnabas.operations.errors import OperationError
+from barnabas.operations.events import Notice, Report, ignore
+from barnabas.operations.reassignment import execution, throttles
+from barnabas.operations.wording import listed_partitions
 from barnabas.protocol.errors import ErrorCode
 
 _HEARTBEAT_SECONDS: Final = 3.0
@@ -46,28 +50,20 @@ class Drained:
     """Whether the same process is a controller, too."""
 
 
-def check_known(load: ClusterLoad, broker: int) -> None:
-    """Raise CommandError if the broker does not exist."""
-    if broker not in load.brokers:
-        known = ", ".join(map(str, sorted(load.brokers.keys() - load.unregistered)))
-        raise CommandError(f"there is no broker {broker}; the brokers are {known}. Nothing was changed.")
+async def drain(
+    admin: Admin, broker: int, *, rate: int | None = None, wait: bool = False, report: Report = ignore
+) -> Drained:
+    """Start to drain the broker. With `wait`, return when it has nothing left that can move.
 
-
-def check_up(load: ClusterLoad, broker: int) -> None:
-    """Raise CommandError if the broker does not exist or is not running."""
-    check_known(load, broker)
-    if broker in load.down:
-        raise CommandError(f"broker {broker} is down; start it, then try again. Nothing was changed.")
-
-
-async def drain(admin: Admin, broker: int, *, rate: int | None, wait: bool) -> Drained:
-    """Start to drain the broker. With `wait`, return when it has nothing left that can move."""
+    `rate` limits the copying, in bytes per second on each broker. Without `wait`, the throttles remain until
+    `verify_plan` removes them.
+    """
     load = await look(admin, 0)
     check_known(load, broker)
     load = _emptying(load, broker)
     _check_others(load, broker)
     if broker in load.down:
-        say(f"broker {broker} is down: its replicas are rebuilt from the others", err=True)
+        report(Notice(f"broker {broker} is down: its replicas are rebuilt from the others", is_warning=False))
     else:
         await cordon(admin, broker)
     known = trio.current_time() + (0 if broker in load.down else _HEARTBEAT_SECONDS)
@@ -75,7 +71,7 @@ async def drain(admin: Admin, broker: int, *, rate: int | None, wait: bool) -> D
     done = Drained(is_down=broker in load.down, is_unregistered=broker in load.unregistered)
     while True:
         plan = _moves_away(load, broker)
-        started = await carry_out(admin, load, plan, rate=rate, wait=False) if plan else {}
+        started = await carry_out(admin, load, plan, rate=rate, report=report) if plan else {}
         done.moves += plan
         done.outcomes |= started
         done.left = held(load, broker)
@@ -85,8 +81,8 @@ async def drain(admin: Admin, broker: int, *, rate: int | None, wait: bool) -> D
         if moving:
             if not wait:
                 break
-            await execution.finish(admin, moving, limited=is_limited)
-            await elect_preferred(admin, set(moving))
+            await execution.finish(admin, moving, limited=is_limited, report=report)
+            await elect_preferred(admin, set(moving), report)
         elif trio.current_time() < known:
             await trio.sleep_until(known)
         else:
@@ -106,7 +102,7 @@ async def _is_controller(admin: Admin, node: int) -> bool:
         raise
 
 
-async def undo(admin: Admin, broker: int) -> list[Place]:
+async def undo(admin: Admin, broker: int, *, report: Report = ignore) -> list[Place]:
     """Let the broker have replicas again. Cancels the moves away from it, and returns those partitions."""
     load = await look(admin, 0)
     check_up(load, broker)
@@ -116,7 +112,7 @@ async def undo(admin: Admin, broker: int) -> list[Place]:
         for error in (await admin.alter_partition_reassignments(dict.fromkeys(leaving))).values():
             if error is not None:
                 raise error
-        await throttles.remove(admin, {topic for topic, _ in leaving})
+        await throttles.remove(admin, {topic for topic, _ in leaving}, report)
     return leaving
 
 
@@ -140,18 +136,18 @@ def _moves_away(load: ClusterLoad, broker: int) -> list[Move[Place]]:
 
 
 def _check_others(load: ClusterLoad, broker: int) -> None:
-    """Raise CommandError if there are too few other brokers to take this broker's replicas."""
+    """Raise OperationError if there are too few other brokers to take this broker's replicas."""
     takers = [each.id for each in load.brokers.values() if each.takes]
     if not takers:
-        raise CommandError(
+        raise OperationError(
             f"no other broker takes the replicas of broker {broker}; start one first. Nothing was changed."
         )
     here = set(held(load, broker))
     reasons = stranded(load.brokers.values(), load.partitions)
     kept = [place for place in reasons if place in here]
     if kept:
-        names = listed([name_of(place) for place in kept])
-        raise CommandError(
+        names = listed_partitions(kept)
+        raise OperationError(
             f"broker {broker} cannot be emptied: {reasons[kept[0]]} ({names}). Start another broker, or have fewer "
             f"replicas: `barnabas reassign generate --brokers {','.join(map(str, sorted(takers)))} "
             f"--replication-factor {len(takers)}`. Nothing was changed."

@@ -1,4 +1,4 @@
-"""The backup file of `barnabas metadata backup`, and how it is restored into a controller's directory.
+"""The backup file, and how it is restored into a controller's directory.
 
 It is a tar file with one snapshot of the metadata, under its usual name, and the cluster's id. All controllers are
 restored from the same file, so their logs begin after the same snapshot. Brokers recognise older metadata by the epochs
@@ -17,11 +17,12 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from barnabas.cli.failures import CommandError, UsageError
-from barnabas.cli.metadata.files import FOLDER, MetadataFiles
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.records import decode_record, encode_record
+from barnabas.operations.backup.files import FOLDER, MetadataFiles
+from barnabas.operations.errors import InvalidInput, OperationError
+from barnabas.operations.wording import listed
 from barnabas.protocol.errors import RemoteProtocolError
 from barnabas.raft.checkpoint import (
     FIRST,
@@ -54,14 +55,14 @@ class Backup:
 
     @classmethod
     def take(cls, directory: Path) -> Backup:
-        """The metadata in a node's log directory, even while it runs. Raises UsageError and MetadataRecordError."""
+        """The metadata in a node's log directory, even while it runs. Raises InvalidInput and MetadataRecordError."""
         owner = owner_of(directory)
         files = MetadataFiles.find(directory)
         if owner is None:
-            raise UsageError(f"{directory} has no {META_PROPERTIES}; name the directory of log.dirs with {FOLDER}")
+            raise InvalidInput(f"{directory} has no {META_PROPERTIES}; name the directory of log.dirs with {FOLDER}")
         facts, image = files.log_facts(), files.image()
         if facts.voters is None:
-            raise UsageError(f"{directory} does not say who the controllers are; name the directory of a controller")
+            raise InvalidInput(f"{directory} does not say who the controllers are; name the directory of a controller")
         end = EpochOffset(image.epoch, image.offset + 1)
         image = replace(image, log_epochs=image.log_epochs.then(facts.epochs, end.offset))
         snapshot = encode_checkpoint(facts.voters, map(encode_record, image.records()), facts.timestamp_ms, end.epoch)
@@ -69,7 +70,7 @@ class Backup:
 
     @classmethod
     def read(cls, file: Path) -> Backup:
-        """The content of a file that `write` made. Raises CommandError for any other file."""
+        """The content of a file that `write` made. Raises OperationError for any other file."""
         try:
             with tarfile.open(file) as members:
                 content = {member.name: _content(members, member) for member in members.getmembers()}
@@ -83,7 +84,7 @@ class Backup:
             image = delta.apply(end.offset - 1, end.epoch)
             return cls(content[_CLUSTER].decode().strip(), end, snapshot, checkpoint.voters, image)
         except (tarfile.TarError, CorruptCheckpoint, RemoteProtocolError, KeyError, ValueError) as error:
-            raise CommandError(f"{file} is not a whole backup of barnabas metadata backup: {error}") from None
+            raise OperationError(f"{file} is not a whole backup of barnabas metadata backup: {error}") from None
 
     def write(self, file: Path) -> None:
         """Replace the file when everything is on disk. Only its owner may read it, because it may contain passwords."""
@@ -114,7 +115,7 @@ class Backup:
         """
         voter = self.voters.get(node_id)
         if voter is None:
-            raise CommandError(f"node {node_id} was no controller when the backup was taken")
+            raise OperationError(f"node {node_id} was no controller when the backup was taken")
         directory.mkdir(parents=True, exist_ok=True)
         disk = RealDisk(str(directory))
         with closing(disk.lock(LOCK_FILE)):
@@ -141,9 +142,9 @@ def losses(backup: MetadataImage, now: MetadataImage) -> Iterator[str]:
     created = sorted(name for topic_id, name in present.items() if topic_id not in then)
     deleted = sorted(name for topic_id, name in then.items() if topic_id not in present)
     if created:
-        yield f"topics created since, whose records are set aside: {_some(created)}"
+        yield f"topics created since, whose records are set aside: {listed(created, most=10)}"
     if deleted:
-        yield f"topics deleted since, which come back without records: {_some(deleted)}"
+        yield f"topics deleted since, which come back without records: {listed(deleted, most=10)}"
     changed = [
         name
         for name, part in (
@@ -166,7 +167,7 @@ def owner_of(directory: Path) -> MetaProperties | None:
     except FileNotFoundError:
         return None
     except CorruptFile as error:
-        raise CommandError(f"{directory / META_PROPERTIES} is damaged: {error}") from None
+        raise OperationError(f"{directory / META_PROPERTIES} is damaged: {error}") from None
 
 
 def _claim(disk: RealDisk, wanted: MetaProperties, *, is_broker: bool) -> None:
@@ -175,12 +176,12 @@ def _claim(disk: RealDisk, wanted: MetaProperties, *, is_broker: bool) -> None:
     if found == wanted:
         return
     if found is not None:
-        raise CommandError(
+        raise OperationError(
             f"{disk.directory} belongs to node {found.node_id} of cluster {found.cluster_id}, or has another directory "
             "id than this controller had when the backup was taken; for a new disk, name an empty directory"
         )
     if is_broker:
-        raise CommandError(
+        raise OperationError(
             f"{disk.directory} is not formatted. This node is a broker too: under its old id, an empty disk would pass "
             "for one that has all records. Restore the other controllers, and let this one join them"
         )
@@ -199,8 +200,3 @@ def _content(members: tarfile.TarFile, member: tarfile.TarInfo) -> bytes:
     if file is None:
         raise ValueError(f"{member.name} is not a file")
     return file.read()
-
-
-def _some(names: list[str], most: int = 10) -> str:
-    rest = len(names) - most
-    return ", ".join(names[:most]) + (f" and {rest} more" if rest > 0 else "")

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Container, Iterable, Mapping
 from typing import Final
 
-from barnabas.cli.reassign.plan import Plan
-from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import BROKER, TOPIC, Admin, OngoingReassignment
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
+from barnabas.operations.events import Notice, Report, ignore
+from barnabas.operations.reassignment.plan import Plan
 from barnabas.protocol.errors import ErrorCode
 
 RATES: Final = ("leader.replication.throttled.rate", "follower.replication.throttled.rate")
@@ -22,7 +22,12 @@ _FOLLOWERS: Final = "follower.replication.throttled.replicas"
 
 
 async def limit(
-    admin: Admin, plan: Plan, current: Plan, ongoing: Mapping[Place, OngoingReassignment], rate: int
+    admin: Admin,
+    plan: Plan,
+    current: Plan,
+    ongoing: Mapping[Place, OngoingReassignment],
+    rate: int,
+    report: Report = ignore,
 ) -> None:
     """Throttle the plan's moves, and those in progress, to `rate` bytes per second on each broker. Call this before the
     plan starts.
@@ -38,10 +43,10 @@ async def limit(
     settings = {topic: {name: ",".join(each) for name, each in found.items()} for topic, found in topics.items()}
     _check(await admin.alter_configs(TOPIC, settings))
     involved = {each for sources, new in moves.values() for each in sources | new}
-    await _set_rates(admin, str(rate), involved)
+    await _set_rates(admin, str(rate), report, involved)
 
 
-async def remove(admin: Admin, topics: Iterable[str]) -> None:
+async def remove(admin: Admin, topics: Iterable[str], report: Report = ignore) -> None:
     """Remove the throttles that no move needs any more: those of these topics, unless a topic is still moving, and
     those of all brokers, if nothing is moving.
     """
@@ -51,10 +56,10 @@ async def remove(admin: Admin, topics: Iterable[str]) -> None:
     if there:
         _check(await admin.alter_configs(TOPIC, {topic: {_LEADERS: None, _FOLLOWERS: None} for topic in there}))
     if not moving:
-        await _set_rates(admin, None)
+        await _set_rates(admin, None, report)
 
 
-async def _set_rates(admin: Admin, rate: str | None, chosen: Container[int] | None = None) -> None:
+async def _set_rates(admin: Admin, rate: str | None, report: Report, chosen: Container[int] | None = None) -> None:
     """Set or remove the rates of the chosen brokers, or of all. Unregistered brokers have no settings.
 
     Apache Kafka cannot change the settings of a broker that is down. That must not stop a repair.
@@ -65,7 +70,7 @@ async def _set_rates(admin: Admin, rate: str | None, chosen: Container[int] | No
     for broker, error in (await admin.alter_configs(BROKER, changes)).items():
         if error is not None and error.code == ErrorCode.BROKER_NOT_AVAILABLE:
             then = "; run `barnabas reassign verify` when it is back" if rate is None else ""
-            say(f"barnabas: warning: broker {broker} is down, so its throttle cannot change{then}", err=True)
+            report(Notice(f"broker {broker} is down, so its throttle cannot change{then}"))
         elif error is not None:
             raise error
 

@@ -13,12 +13,12 @@ from dataclasses import dataclass, replace
 
 import trio
 
-from barnabas.cli.reassign.progress import Sizes, replica_sizes
 from barnabas.client.admin import Admin, BrokerDescription, BrokerDisks, OngoingReassignment, TopicDescription
 from barnabas.client.errors import ClientError
 from barnabas.client.metadata import NO_LEADER
 from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import BrokerLoad, Move, PartitionLoad
+from barnabas.operations.reassignment.progress import Sizes, replica_sizes
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from barnabas.cli.failures import UsageError
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.records import MetadataRecord, MetadataRecordError, decode_record
+from barnabas.operations.errors import InvalidInput
 from barnabas.protocol.errors import RemoteProtocolError
 from barnabas.protocol.records.batch import iter_batches
 from barnabas.raft.checkpoint import (
@@ -57,7 +57,7 @@ class MetadataFiles:
 
     @classmethod
     def find(cls, path: Path) -> MetadataFiles:
-        """`path`: a log directory, the folder of the metadata log in it, or one of its files. Raises UsageError."""
+        """`path`: a log directory, the folder of the metadata log in it, or one of its files. Raises InvalidInput."""
         if path.is_file():
             return cls._one(path)
         folder = path / FOLDER if (path / FOLDER).is_dir() else path
@@ -65,7 +65,7 @@ class MetadataFiles:
         segments = tuple(names[name] for name in sorted(names) if _SEGMENT.fullmatch(name))
         ends = [end for name in names if (end := parse_checkpoint_name(name)) is not None and end != FIRST]
         if not segments and not ends:
-            raise UsageError(f"{path} has no metadata log; name a directory of log.dirs, or {FOLDER} in it")
+            raise InvalidInput(f"{path} has no metadata log; name a directory of log.dirs, or {FOLDER} in it")
         damage = []
         for end in sorted(ends, key=lambda each: each.offset, reverse=True):
             file = next(names[name] for name in names if parse_checkpoint_name(name) == end)
@@ -84,7 +84,7 @@ class MetadataFiles:
             return cls(path, end, ())
         if _SEGMENT.fullmatch(path.name):
             return cls(None, EpochOffset(0, 0), (path,))
-        raise UsageError(f"{path} is neither a snapshot (.checkpoint) nor a segment (.log) of the metadata log")
+        raise InvalidInput(f"{path} is neither a snapshot (.checkpoint) nor a segment (.log) of the metadata log")
 
     def records(self) -> Iterator[Place]:
         """The records of the snapshot, and then those after it in the log. Raises MetadataRecordError for damage."""

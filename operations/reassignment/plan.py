@@ -17,10 +17,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from barnabas.cli.failures import CommandError, UsageError
-from barnabas.cli.reassign.directories import Directories
 from barnabas.client.offsets import Place
 from barnabas.client.text_files import UnreadableText, read_text
+from barnabas.operations.errors import InvalidInput, OperationError
+from barnabas.operations.reassignment.directories import Directories
+from barnabas.operations.wording import name_of
 
 Plan = Mapping[Place, Sequence[int]]
 """The brokers of each partition, preferred leader first."""
@@ -33,7 +34,7 @@ _ANY_DIRECTORY: Final = "any"
 
 
 def read_plan(path: Path) -> dict[Place, tuple[int, ...]]:
-    """The plan in a file. UsageError names the partition that is wrong, and what to do."""
+    """The plan in a file. InvalidInput names the partition that is wrong, and what to do."""
     return read_plan_with_directories(path)[0]
 
 
@@ -41,14 +42,14 @@ def read_plan_with_directories(path: Path) -> tuple[dict[Place, tuple[int, ...]]
     """The same, and the log directories that it names."""
     entries = _list_of(_document(path), "partitions", path)
     if not entries:
-        raise UsageError(f"{path} names no partitions; `barnabas reassign generate` makes a plan")
+        raise InvalidInput(f"{path} names no partitions; `barnabas reassign generate` makes a plan")
     plan: dict[Place, tuple[int, ...]] = {}
     directories: dict[int, dict[Place, str]] = {}
     problems: list[str] = []
     for number, entry in enumerate(entries, start=1):
         place, replicas, problem = _read_entry(entry, number)
         if problem is None and place in plan:
-            problem = f"{_name(place)} is there twice; keep one of the two"
+            problem = f"{name_of(place)} is there twice; keep one of the two"
         if problem is None:
             plan[place] = replicas
             for broker, directory in zip(replicas, entry.get("log_dirs") or (), strict=False):
@@ -57,7 +58,7 @@ def read_plan_with_directories(path: Path) -> tuple[dict[Place, tuple[int, ...]]
         else:
             problems.append(problem)
     if problems:
-        raise UsageError(f"{path}: " + "; ".join(problems) + ". Nothing was started.")
+        raise InvalidInput(f"{path}: " + "; ".join(problems) + ". Nothing was started.")
     return plan, directories
 
 
@@ -67,7 +68,7 @@ def read_topics(path: Path) -> list[str]:
     entries = _list_of(document, "topics" if "topics" in document else "partitions", path)
     names = [entry.get("topic") if isinstance(entry, dict) else None for entry in entries]
     if not names or not all(isinstance(name, str) and name for name in names):
-        raise UsageError(f'{path}: expected {{"topics": [{{"topic": "NAME"}}]}}')
+        raise InvalidInput(f'{path}: expected {{"topics": [{{"topic": "NAME"}}]}}')
     return list(dict.fromkeys(map(str, names)))
 
 
@@ -91,28 +92,28 @@ def plan_text(plan: Plan) -> str:
 
 
 def save_plan(path: Path, plan: Plan) -> None:
-    """Write the plan into a file. CommandError if that fails."""
+    """Write the plan into a file. OperationError if that fails."""
     try:
         path.write_text(plan_text(plan) + "\n", encoding="utf-8")
     except OSError as error:
-        raise CommandError(f"{path} cannot be written: {error.strerror}. Nothing was started.") from error
+        raise OperationError(f"{path} cannot be written: {error.strerror}. Nothing was started.") from error
 
 
 def _document(path: Path) -> dict[str, Any]:
     try:
         text = read_text(path)
     except OSError as error:
-        raise UsageError(f"{path} cannot be read: {error.strerror}") from error
+        raise InvalidInput(f"{path} cannot be read: {error.strerror}") from error
     except UnreadableText as error:
-        raise UsageError(f"{path}, {error}") from error
+        raise InvalidInput(f"{path}, {error}") from error
     try:
         document = json.loads(_SKIPPED.sub(_blank, text))
     except json.JSONDecodeError as error:
-        raise UsageError(f"{path}, line {error.lineno}, column {error.colno}: no JSON: {error.msg}") from error
+        raise InvalidInput(f"{path}, line {error.lineno}, column {error.colno}: no JSON: {error.msg}") from error
     if not isinstance(document, dict):
-        raise UsageError(f'{path}: expected {{"version": 1, "partitions": [...]}}')
+        raise InvalidInput(f'{path}: expected {{"version": 1, "partitions": [...]}}')
     if document.get("version", 1) != 1:
-        raise UsageError(f"{path} has version {document['version']}; only version 1 is known")
+        raise InvalidInput(f"{path} has version {document['version']}; only version 1 is known")
     return document
 
 
@@ -129,7 +130,7 @@ def _list_of(document: dict[str, Any], field: str, path: Path) -> list[Any]:
         hint = " It names topics only: `barnabas reassign generate --topics-file` makes a plan." * (
             "topics" in document
         )
-        raise UsageError(f'{path} has no list "{field}".{hint}')
+        raise InvalidInput(f'{path} has no list "{field}".{hint}')
     return entries
 
 
@@ -144,18 +145,18 @@ def _read_entry(entry: Any, number: int) -> tuple[Place, tuple[int, ...], str | 
         return ("", -1), (), f'entry {number} needs a "topic" and a "partition" of 0 or more'
     place = (topic, index)
     if not isinstance(replicas, list) or not all(type(each) is int and each >= 0 for each in replicas):
-        return place, (), f'{_name(place)} needs "replicas", a list of broker ids'
+        return place, (), f'{name_of(place)} needs "replicas", a list of broker ids'
     problem = None
     if not replicas:
-        problem = f"{_name(place)} has no replicas; name at least one broker, or leave the partition out"
+        problem = f"{name_of(place)} has no replicas; name at least one broker, or leave the partition out"
     twice = [broker for broker, times in Counter(replicas).items() if times > 1]
     if twice:
-        problem = f"{_name(place)} names broker {twice[0]} twice; each replica needs a broker of its own"
+        problem = f"{name_of(place)} names broker {twice[0]} twice; each replica needs a broker of its own"
     directories = entry.get("log_dirs")
     if problem is None and directories is not None:
         is_list = isinstance(directories, list) and all(isinstance(each, str) and each for each in directories)
         if not is_list or len(directories) != len(replicas):
-            problem = f'{_name(place)} needs a path or "any" in "log_dirs" for each of its {len(replicas)} replicas'
+            problem = f'{name_of(place)} needs a path or "any" in "log_dirs" for each of its {len(replicas)} replicas'
     return place, tuple(replicas), problem
 
 
@@ -166,13 +167,13 @@ def problems_of(plan: Plan, partitions: Mapping[str, int], brokers: Mapping[int,
     for place, replicas in sorted(plan.items()):
         topic, index = place
         if topic not in partitions:
-            yield f"{_name(place)}: there is no topic {topic} (any more); take it out of the plan"
+            yield f"{name_of(place)}: there is no topic {topic} (any more); take it out of the plan"
         elif index >= partitions[topic]:
-            yield f"{_name(place)}: topic {topic} has only partitions 0 to {partitions[topic] - 1}"
+            yield f"{name_of(place)}: topic {topic} has only partitions 0 to {partitions[topic] - 1}"
         unknown = [broker for broker in replicas if broker not in brokers]
         if unknown:
             known = ", ".join(map(str, sorted(brokers)))
-            yield f"{_name(place)}: there is no broker {unknown[0]}; the brokers are {known}"
+            yield f"{name_of(place)}: there is no broker {unknown[0]}; the brokers are {known}"
 
 
 def lost_racks(plan: Plan, current: Plan, brokers: Mapping[int, str | None]) -> Iterator[str]:
@@ -183,8 +184,4 @@ def lost_racks(plan: Plan, current: Plan, brokers: Mapping[int, str | None]) -> 
         before = {brokers.get(broker) for broker in current.get(place, ())} - {None}
         if len(after) < min(len(racks), len(replicas)) and before - after:
             left = ", ".join(sorted(map(str, before - after)))
-            yield f"{_name(place)} would have no replica in rack {left}"
-
-
-def _name(place: Place) -> str:
-    return f"{place[0]}-{place[1]}"
+            yield f"{name_of(place)} would have no replica in rack {left}"

@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 
 import trio
 
-from barnabas.cli.reassign.plan import Plan
 from barnabas.client.admin import Admin, BrokerDisks, OngoingReassignment
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.offsets import Place
+from barnabas.operations.reassignment.plan import Plan
 
 _SPEED_SECONDS = 1.0
 

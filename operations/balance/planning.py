@@ -1,0 +1,103 @@
+"""Chooses the moves that even out a cluster, and says what they would change. Nothing here changes the cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass
+
+from barnabas.client.admin import Admin
+from barnabas.client.offsets import Place
+from barnabas.metadata.placement.balancing import Move, balance, stranded
+from barnabas.operations.balance.load import ClusterLoad, look
+from barnabas.operations.errors import MovesInProgress, OperationError
+from barnabas.operations.wording import listed_partitions
+
+
+async def look_at_idle(admin: Admin, seconds: float = 0.0) -> ClusterLoad:
+    """Measure the cluster, and its traffic for `seconds`. Raises MovesInProgress, as a plan would be out of date."""
+    if moving := await admin.list_partition_reassignments():
+        raise MovesInProgress(len(moving))
+    return await look(admin, seconds)
+
+
+def plan_for(load: ClusterLoad, topics: Collection[str] = ()) -> list[Move[Place]]:
+    """The moves that even out the cluster, for these topics or for all. Raises OperationError for an unknown topic."""
+    unknown = set(topics).difference(partition.key[0] for partition in load.partitions)
+    if unknown:
+        raise OperationError(f"there is no topic {min(unknown)}; `barnabas topic list` shows them")
+    others = {partition.key for partition in load.partitions if topics and partition.key[0] not in topics}
+    fixed = others | load.without_leader | load.moving.keys()
+    return load.possible(balance(load.brokers.values(), load.partitions, fixed=fixed))
+
+
+async def plan_to_fill(admin: Admin, broker: int, seconds: float = 0.0) -> tuple[ClusterLoad, list[Move[Place]]]:
+    """The load, and the moves that give a new or drained broker its share. `uncordon` it before they start."""
+    check_up(await look_at_idle(admin), broker)
+    load = (await look(admin, seconds)).with_broker(broker, takes=True, leaves=False)
+    return load, [
+        move
+        for move in plan_for(load)
+        if broker in (*move.before, *move.after) or set(move.before) == set(move.after)  # a reorder copies nothing
+    ]
+
+
+def left_alone(load: ClusterLoad) -> Iterator[str]:
+    """The brokers and partitions that a plan leaves alone, with the reasons."""
+    for broker, error in load.silent.items():
+        yield f"broker {broker} keeps its replicas, because it does not tell their size: {error}"
+    if load.without_leader:
+        yield f"these partitions have no leader and cannot move: {listed_partitions(sorted(load.without_leader))}"
+    kept = stranded(load.brokers.values(), load.partitions)
+    for reason in sorted(set(kept.values())):
+        places = [place for place, why in sorted(kept.items()) if why == reason]
+        yield f"{listed_partitions(places)} cannot leave a cordoned or unregistered broker: {reason}"
+
+
+def check_known(load: ClusterLoad, broker: int) -> None:
+    """Raise OperationError if the broker does not exist."""
+    if broker not in load.brokers:
+        known = ", ".join(map(str, sorted(load.brokers.keys() - load.unregistered)))
+        raise OperationError(f"there is no broker {broker}; the brokers are {known}. Nothing was changed.")
+
+
+def check_up(load: ClusterLoad, broker: int) -> None:
+    """Raise OperationError if the broker does not exist or is not running."""
+    check_known(load, broker)
+    if broker in load.down:
+        raise OperationError(f"broker {broker} is down; start it, then try again. Nothing was changed.")
+
+
+@dataclass(slots=True)
+class Share:
+    """A broker's load: its preferred leaderships, its replicas, their size, and the bytes written per second."""
+
+    leaders: int = 0
+    replicas: int = 0
+    bytes: int = 0
+    rate: float = 0.0
+
+
+def shares(load: ClusterLoad, plan: Iterable[Move[Place]] = ()) -> dict[int, Share]:
+    """The share of each broker after the plan."""
+    after = {move.key: move.after for move in plan}
+    found = {broker: Share() for broker in sorted(load.brokers)}
+    for partition in load.partitions:
+        replicas = after.get(partition.key, partition.replicas)
+        for broker in replicas:
+            share = found[broker]
+            share.leaders += broker == replicas[0]
+            share.replicas += 1
+            share.bytes += partition.size
+            share.rate += partition.rate
+    return found
+
+
+def state_of(load: ClusterLoad, broker: int) -> str:
+    """A broker as the planner sees it."""
+    if broker in load.unregistered:
+        return "unregistered"
+    if broker in load.down:
+        return "down"
+    if broker in load.silent:
+        return "silent"
+    return "leaves" if load.brokers[broker].leaves else "active"

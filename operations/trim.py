@@ -1,0 +1,44 @@
+"""Deletes the oldest records of topics: first a plan to look at, then the deletion."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from barnabas.client.admin import Admin
+from barnabas.client.errors import ClientError
+from barnabas.client.offsets import Place
+from barnabas.operations.offsets import Target, offsets_of, places_of
+
+
+@dataclass(frozen=True, slots=True)
+class Trim:
+    """The result for one partition: its log starts at `after` instead of `before`, or an error."""
+
+    place: Place
+    before: int
+    after: int
+    error: ClientError | None = None
+
+    @property
+    def offsets(self) -> int:
+        """The number of offsets that are deleted. Some may have no record, such as those of transaction markers."""
+        return self.after - self.before
+
+
+async def plan_trim(admin: Admin, wanted: Mapping[str, Sequence[int]], target: Target) -> list[Trim]:
+    """The new start of each partition's log for this `target`. A topic with no partitions means all of them."""
+    places = sorted(await places_of(admin, target, wanted, {}))
+    before = await offsets_of(admin, Target("earliest"), places, {})
+    after = await offsets_of(admin, target, places, {})
+    return [Trim(place, before[place], max(after[place], before[place])) for place in places]
+
+
+async def execute_trim(admin: Admin, trims: Sequence[Trim]) -> list[Trim]:
+    """Delete the records, and say where each log starts now."""
+    done = await admin.delete_records({each.place: each.after for each in trims if each.offsets})
+    outcomes = [done.get(each.place, each.after) for each in trims]
+    return [
+        replace(each, error=outcome) if isinstance(outcome, ClientError) else replace(each, after=outcome)
+        for each, outcome in zip(trims, outcomes, strict=True)
+    ]
