@@ -159,7 +159,9 @@ OptionalConfig = Annotated[Path | None, typer.Option("--config", metavar="FILE",
 
 def _show_version(wanted: bool) -> None:
     if wanted:
-        typer.echo(f"barnabas {barnabas.__version__}")
+        from barnabas.protocol.records.loops import describe
+
+        typer.echo(f"barnabas {barnabas.__version__} ({describe()})")
         raise typer.Exit()
 
 

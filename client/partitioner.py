@@ -11,26 +11,8 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from barnabas.client.metadata import TopicView
+from barnabas.protocol.records.loops import murmur2
 from barnabas.protocol.types import Buffer
-
-_SEED: Final = 0x9747B28C
-_MULTIPLIER: Final = 0x5BD1E995
-_MASK: Final = 0xFFFFFFFF
-
-
-def murmur2(data: Buffer) -> int:
-    """The 32-bit MurmurHash2 of `data`, unsigned, with the seed that Kafka's clients use."""
-    length = len(data)
-    value = _SEED ^ length
-    whole = length & ~3
-    for position in range(0, whole, 4):
-        word = int.from_bytes(data[position : position + 4], "little") * _MULTIPLIER & _MASK
-        word = (word ^ word >> 24) * _MULTIPLIER & _MASK
-        value = value * _MULTIPLIER & _MASK ^ word
-    if whole < length:
-        value = (value ^ int.from_bytes(data[whole:], "little")) * _MULTIPLIER & _MASK
-    value = (value ^ value >> 13) * _MULTIPLIER & _MASK
-    return value ^ value >> 15
 
 
 def partition_for_key(key: Buffer, count: int) -> int:

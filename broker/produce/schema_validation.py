@@ -78,7 +78,7 @@ class SchemaChecks:
 
     def pass_or_wait(self, lane: Hashable, topic: str, rules: ProduceRules, batch: RecordBatch, then: Then) -> bool:
         """Whether the batch may be written now. If not, `then` is called later. Raises WireError if it never may."""
-        claims = claims_of(batch, topic, rules.schemas, rules.max_decompressed_bytes)
+        claims = claims_of(batch, topic, rules.schemas, rules.max_held_bytes)
         if lane not in self._lanes:
             if claims.keys() <= self._known.keys():
                 return True

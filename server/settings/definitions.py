@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 from typing import Any, Final, TypeAlias
@@ -19,9 +19,11 @@ from barnabas.metadata.setting_values import Limits, limits_of, parse_value
 from barnabas.metadata.topic_configs import check_broker_value
 from barnabas.metadata.topic_names import reason_invalid
 from barnabas.net.addresses import parse_host_port
+from barnabas.protocol.records.loops import COMPILED
 
 Value: TypeAlias = setting_values.Value | None
 
+_VALIDATION: Final = "barnabas.record.validation"
 _SENT: Final = "text in requests"
 _MOST_SENT: Final = (1 << 15) - 1
 
@@ -63,7 +65,10 @@ class Definition:
 @cache
 def node_definitions() -> Mapping[str, Definition]:
     """Every setting of a node, Kafka's and our own, by name."""
-    return {**_load("configs.json", _read("limits.json")), **_load("barnabas.json", {})}
+    found = {**_load("configs.json", _read("limits.json")), **_load("barnabas.json", {})}
+    if COMPILED:  # checking every record in Python would cost more than all the rest of a produce
+        found[_VALIDATION] = replace(found[_VALIDATION], default="full")
+    return found
 
 
 def is_unneeded(name: str) -> bool:

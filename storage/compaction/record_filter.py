@@ -8,37 +8,31 @@ When a batch with tombstones is cleaned for the first time, it gets a delete hor
 removed. So does a marker whose transaction has no records left. The horizon takes the place of the base timestamp, a
 flag says so, and the records' timestamps are relative to it (KIP-534).
 
-Records are copied as they are (`records.py`). They are written with new deltas only if the base timestamp
-changes.
+Records are copied as they are, except for the deltas of their timestamps.
 """
 
 from __future__ import annotations
 
-from struct import Struct
+from collections.abc import Sequence
+from itertools import compress as selected
+from operator import ge
 from typing import Final
 
+from barnabas.protocol.records import loops
 from barnabas.protocol.records.batch import (
-    BATCH_OVERHEAD,
     CONTROL_FLAG,
-    CRC_OFFSET,
     DELETE_HORIZON_FLAG,
-    HEADER,
-    LOG_OVERHEAD,
-    MAGIC,
     NO_TIMESTAMP,
     TIMESTAMP_TYPE_FLAG,
     TRANSACTIONAL_FLAG,
     RecordBatch,
-    checksum,
 )
-from barnabas.protocol.records.compression import Compression, compress
-from barnabas.protocol.types import Buffer, encode_varint
+from barnabas.protocol.records.builder import assemble_batch
+from barnabas.protocol.records.compression import compress
+from barnabas.protocol.types import Buffer
 from barnabas.storage.compaction.offset_map import OffsetMap
-from barnabas.storage.compaction.records import RawRecord, raw_records, timestamp_of
 
-_CRC: Final = Struct(">I")
 _EMPTY_FLAGS: Final = TIMESTAMP_TYPE_FLAG | TRANSACTIONAL_FLAG | CONTROL_FLAG
-_INT64: Final = 1 << 63
 _NEVER_MS: Final = 1 << 62
 """The latest delete horizon. Timestamps relative to it fit into 64 bits, even negative ones."""
 
@@ -68,78 +62,45 @@ class BatchFilter:
             return empty
         if batch.is_control:
             return self._set_horizon(batch) if discard and horizon_ms is None else batch
-        payload = bytes(batch.payload())
-        kept, tombstones = self._choose(batch, payload, expired)
-        if not kept:
+        payload, keep, latest, has_tombstones = batch.payload(), bytearray(), list[int](), False
+        for offsets, timestamps, keys, tombstones in batch.outlines(payload):
+            stays = self._choose(offsets, keys, tombstones, expired)
+            keep += stays
+            if any(stays):
+                latest.append(max(selected(timestamps, stays)))
+                has_tombstones |= any(selected(tombstones, stays))
+        if not latest:
             return empty
-        if tombstones and horizon_ms is None:
-            return _rebuild(batch, payload, kept, self._horizon_ms)
-        return batch if len(kept) == batch.records_count else _rebuild(batch, payload, kept, None)
+        if has_tombstones and horizon_ms is None:
+            return _rebuild(batch, payload, keep, max(latest), self._horizon_ms)
+        return batch if all(keep) else _rebuild(batch, payload, keep, max(latest), None)
 
     def _set_horizon(self, batch: RecordBatch) -> RecordBatch:
-        payload = bytes(batch.payload())
-        kept = list(raw_records(payload, batch.records_count))
-        return _rebuild(batch, payload, kept, self._horizon_ms)
+        latest = max(record.timestamp for record in batch.records())
+        return _rebuild(batch, batch.payload(), bytearray([True] * batch.records_count), latest, self._horizon_ms)
 
-    def _choose(self, batch: RecordBatch, payload: bytes, expired: bool) -> tuple[list[RawRecord], int]:
-        """The records that stay, and the number of tombstones among them."""
-        base, known, last_known = batch.base_offset, self._map.get, self._map.latest_offset
-        kept: list[RawRecord] = []
-        tombstones = 0
-        for record in raw_records(payload, batch.records_count):
-            offset, key, tombstone = base + record[4], record[5], record[6]
-            if offset <= last_known:
-                if key is None:
-                    self.keyless += 1
-                    continue
-                if offset < known(key) or (tombstone and expired):
-                    continue
-            kept.append(record)
-            tombstones += tombstone
-        return kept, tombstones
+    def _choose(
+        self, offsets: Sequence[int], keys: Sequence[bytes | None], tombstones: Sequence[bool], expired: bool
+    ) -> bytearray:
+        """For each record, whether it stays. Records after the last one that the map knows always do."""
+        stays = bytearray(map(ge, offsets, self._map.get_all(keys)))
+        if None in keys or (expired and any(tombstones)):
+            for index, key in enumerate(keys):
+                if offsets[index] <= self._map.latest_offset and (key is None or (expired and tombstones[index])):
+                    stays[index] = False
+                    self.keyless += key is None
+        return stays
 
 
-def _rebuild(batch: RecordBatch, payload: bytes, kept: list[RawRecord], new_horizon_ms: int | None) -> RecordBatch:
-    """The batch with only these records, and perhaps a delete horizon."""
-    base, latest, attributes = batch.base_timestamp, batch.max_timestamp, batch.attributes
-    if not batch.log_append_time:
-        latest = max(_wrapped(base + timestamp_of(payload, record)) for record in kept)
-    if new_horizon_ms is None:
-        body: Buffer = _copied(payload, kept)
-    else:
-        body = _rebased(payload, kept, base - new_horizon_ms)
+def _rebuild(
+    batch: RecordBatch, payload: Buffer, keep: bytearray, max_timestamp: int, new_horizon_ms: int | None
+) -> RecordBatch:
+    """The batch with only the records whose byte in `keep` is 1, and perhaps a delete horizon."""
+    base, attributes = batch.base_timestamp, batch.attributes
+    if new_horizon_ms is not None:
         base, attributes = new_horizon_ms, attributes | DELETE_HORIZON_FLAG
-    if batch.compression != Compression.NONE:
-        body = compress(batch.compression, body)
-    return _batch(batch, attributes, base, latest, len(kept), body)
-
-
-def _copied(payload: bytes, kept: list[RawRecord]) -> bytes:
-    """The records in order. Neighbours are copied together."""
-    pieces: list[bytes] = []
-    start, end = kept[0][0], kept[0][0]
-    for record in kept:
-        if record[0] != end:
-            pieces.append(payload[start:end])
-            start = record[0]
-        end = record[3]
-    pieces.append(payload[start:end])
-    return b"".join(pieces)
-
-
-def _rebased(payload: bytes, kept: list[RawRecord], shift: int) -> bytes:
-    """The records with `shift` added to their relative timestamps."""
-    pieces: list[bytes] = []
-    for record in kept:
-        delta = encode_varint(_wrapped(timestamp_of(payload, record) + shift))
-        rest = payload[record[2] : record[3]]
-        pieces += (encode_varint(1 + len(delta) + len(rest)), b"\0", delta, rest)
-    return b"".join(pieces)
-
-
-def _wrapped(value: int) -> int:
-    """Sums of timestamps wrap, as in Java."""
-    return value if -_INT64 <= value < _INT64 else (value + _INT64) % (2 * _INT64) - _INT64
+    body = compress(batch.compression, loops.retain(payload, keep, batch.base_timestamp, base))
+    return _batch(batch, attributes, base, max_timestamp, keep.count(1), body)
 
 
 def _empty(batch: RecordBatch) -> RecordBatch:
@@ -150,24 +111,15 @@ def _empty(batch: RecordBatch) -> RecordBatch:
 def _batch(
     batch: RecordBatch, attributes: int, base_timestamp: int, max_timestamp: int, count: int, body: Buffer
 ) -> RecordBatch:
-    data = bytearray(BATCH_OVERHEAD)
-    HEADER.pack_into(
-        data,
-        0,
-        batch.base_offset,
-        BATCH_OVERHEAD - LOG_OVERHEAD + len(body),
-        batch.leader_epoch,
-        MAGIC,
-        0,
-        attributes,
-        batch.last_offset_delta,
-        base_timestamp,
-        max_timestamp,
-        batch.producer_id,
-        batch.producer_epoch,
-        batch.base_sequence,
-        count,
+    data = assemble_batch(
+        body,
+        base_offset=batch.base_offset,
+        leader_epoch=batch.leader_epoch,
+        attributes=attributes,
+        last_offset_delta=batch.last_offset_delta,
+        base_timestamp=base_timestamp,
+        max_timestamp=max_timestamp,
+        producer=(batch.producer_id, batch.producer_epoch, batch.base_sequence),
+        count=count,
     )
-    data += body
-    _CRC.pack_into(data, CRC_OFFSET, checksum(data))
     return RecordBatch(data)

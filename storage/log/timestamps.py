@@ -35,9 +35,11 @@ def offset_for_timestamp(log: PartitionLog, timestamp: int) -> TimestampOffset |
 
 
 def _first_in(batch: RecordBatch, timestamp: int, start_offset: int) -> TimestampOffset | None:
-    for record in batch.records():
-        if record.timestamp >= timestamp and record.offset >= start_offset:
-            return TimestampOffset(record.timestamp, record.offset, batch.leader_epoch)
+    for offsets, timestamps, _, _ in batch.outlines():
+        if max(timestamps) >= timestamp:
+            for offset, own in zip(offsets, timestamps, strict=True):
+                if own >= timestamp and offset >= start_offset:
+                    return TimestampOffset(own, offset, batch.leader_epoch)
     return None
 
 

@@ -8,11 +8,13 @@ Every batch that passes these checks has the following properties:
 - Its codec is known, and Java can read its framing.
 - Its timestamp type is the topic's, and so is its codec unless the topic leaves that to the producer.
 
-Apache Kafka reads every record. This module reads the header, and reads the records only when it has to: for the keys
-of a compacted topic, for a lower bound on timestamps, for a codec other than the topic's, and for a header that looks
-wrong (Kafka corrects or refuses such a header after reading the records). `ProduceRules.full` makes it always read them
-all. Otherwise anything that the header does not show is trusted. The records of a batch with a valid CRC are the
-producer's responsibility, and readers check them again.
+With `ProduceRules.full`, the default where the compiled module runs, every record is read, as in Apache Kafka. Without
+it the records are read only when they have to be: for the keys of a compacted topic, for a lower bound on timestamps,
+for a codec other than the topic's, and for a header that looks wrong (Kafka corrects or refuses such a header after
+reading the records). The other records of a batch with a valid CRC are then trusted, and readers check them.
+
+Compressed records are checked, and compressed again, as a stream. So memory does not grow with what a batch expands to.
+Time does, so the caller can give a budget.
 
 The batch is checked and, where needed, patched in the memory it arrived in. Only a change of codec builds a new batch.
 """
@@ -20,11 +22,12 @@ The batch is checked and, where needed, patched in the memory it arrived in. Onl
 from __future__ import annotations
 
 import struct
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.records import loops
 from barnabas.protocol.records.batch import (
     BATCH_OVERHEAD,
     COMPRESSION_MASK,
@@ -34,14 +37,16 @@ from barnabas.protocol.records.batch import (
     MAGIC,
     MAGIC_OFFSET,
     NO_TIMESTAMP,
+    TIMESTAMP_TYPE_FLAG,
+    TRANSACTIONAL_FLAG,
     Compression,
     CorruptRecords,
     DecompressionLimitExceeded,
-    Record,
     RecordBatch,
 )
-from barnabas.protocol.records.builder import BatchBuilder
-from barnabas.protocol.types import decode_varint
+from barnabas.protocol.records.builder import BatchBuilder, assemble_batch
+from barnabas.protocol.records.compression import compress_pieces, decompress_pieces
+from barnabas.protocol.types import Buffer, decode_varint
 from barnabas.storage.config import MAX_LONG, NO_RECORD_LIMIT, LogConfig, SchemaRule
 
 _ZSTD_SINCE_VERSION = 7
@@ -52,6 +57,8 @@ _MIN_LEGACY_BYTES = 14
 """The minimum length of a batch of any magic."""
 _MAX_RECORD_ERRORS = 100
 """Clients show only the first few. A million of them would make the answer larger than the request."""
+_MOST_HELD_RATIO = 16
+_LEAST_HELD_BYTES = 16 * 1024 * 1024
 
 _LENGTH = struct.Struct(">i")
 _FRAME_STARTS = {
@@ -69,6 +76,10 @@ class RecordError(NamedTuple):
 
     batch_index: int
     message: str
+
+
+class OverBudget(Exception):
+    """The batch expands to more than the caller's budget. It is unchanged, and neither accepted nor refused."""
 
 
 class RejectedRecords(WireError):
@@ -105,6 +116,13 @@ class ProduceRules:
     def __post_init__(self) -> None:
         bounded = not self.log_append_time and self.timestamp_before_max_ms < MAX_LONG
         object.__setattr__(self, "reads_records", self.full or self.compacted or bounded)
+
+    @property
+    def max_held_bytes(self) -> int:
+        """The most that a batch may expand to if its records are needed all at once: to check their schemas, or to
+        number them again.
+        """
+        return min(self.max_decompressed_bytes, max(_LEAST_HELD_BYTES, _MOST_HELD_RATIO * self.max_message_bytes))
 
     @classmethod
     def of(cls, config: LogConfig, *, full: bool = False) -> ProduceRules:
@@ -150,16 +168,17 @@ def only_batch(records: memoryview, *, version: int = _LATEST_VERSION) -> Record
     return batch
 
 
-def validate_batch(batch: RecordBatch, *, config: ProduceRules, now_ms: int) -> RecordBatch:
+def validate_batch(batch: RecordBatch, *, config: ProduceRules, now_ms: int, budget: int = MAX_LONG) -> RecordBatch:
     """Check the batch from `only_batch`, so that it can get its offset and be appended. WireError if the partition must
     refuse it.
 
-    It is changed in place, unless it has to be compressed again.
+    It is changed in place, unless it has to be compressed again. Raises OverBudget rather than decompress more than
+    `budget` bytes.
     """
     _check_header(batch, config)
     bounded = batch.is_compressed and config.max_decompressed_record_bytes < NO_RECORD_LIMIT
     if config.reads_records or bounded or not _looks_right(batch, config, now_ms):
-        batch = _read_records(batch, config, now_ms)
+        batch = _read_records(batch, config, now_ms, budget)
     elif config.log_append_time:
         batch.stamp(now_ms, log_append_time=True)
     if batch.size > config.segment_bytes:
@@ -271,83 +290,102 @@ def _first_record_looks_right(batch: RecordBatch) -> bool:
     return length == room if batch.records_count == 1 else length <= room
 
 
-def _read_records(batch: RecordBatch, config: ProduceRules, now_ms: int) -> RecordBatch:
+def _read_records(batch: RecordBatch, config: ProduceRules, now_ms: int, budget: int) -> RecordBatch:
     """Check every record. Then correct the header, or build the batch again if its codec or offsets differ."""
-    if batch.compression == Compression.LZ4 and not _blocks_independent(batch.view[BATCH_OVERHEAD:]):
+    codec = batch.compression
+    if codec is Compression.LZ4 and not _blocks_independent(batch.view[BATCH_OVERHEAD:]):
         raise WireError(
             ErrorCode.INVALID_RECORD, "lz4 blocks must be independent: Java's clients cannot read linked ones"
         )
+    target = codec if config.compression is None else config.compression
     try:
-        if batch.is_compressed and config.max_decompressed_record_bytes < NO_RECORD_LIMIT:
-            _check_record_sizes(batch, config)
-        max_timestamp, in_order = _check_records(batch, config, now_ms)
-        target = batch.compression if config.compression is None else config.compression
-        if target != batch.compression or (batch.is_compressed and not in_order):
+        max_timestamp, in_order = _check_records(batch, config, now_ms, budget)
+        if config.log_append_time:
+            max_timestamp = now_ms
+        if target != codec or (codec and not in_order):
+            if in_order and not batch.log_append_time:
+                return _recompress(batch, target, max_timestamp, config)
             return _rebuild(batch, target, config, now_ms)
     except DecompressionLimitExceeded as error:
+        if budget < config.max_decompressed_bytes:
+            raise OverBudget from None
         raise WireError(ErrorCode.MESSAGE_TOO_LARGE, str(error)) from None
-    except CorruptRecords as error:
-        raise WireError(ErrorCode.INVALID_RECORD, str(error)) from None
-    if config.log_append_time:
-        max_timestamp = now_ms
-    if batch.log_append_time != config.log_append_time or batch.max_timestamp != max_timestamp:
+    except (CorruptRecords, ValueError) as error:
+        raise WireError(ErrorCode.INVALID_RECORD, f"The batch's records cannot be read: {error}") from None
+    if batch.max_timestamp != max_timestamp or batch.log_append_time != config.log_append_time:
         batch.stamp(max_timestamp, log_append_time=config.log_append_time)
     return batch
 
 
-def _check_record_sizes(batch: RecordBatch, config: ProduceRules) -> None:
-    """Refuse records that are larger than the topic allows. Whether they are complete is checked later."""
-    payload, position = batch.payload(config.max_decompressed_bytes), 0
-    limit = config.max_decompressed_record_bytes
-    while position < len(payload):
-        try:
-            size, position = decode_varint(payload, position)
-        except (ValueError, IndexError):
-            return
-        if size > limit:
-            raise WireError(
-                ErrorCode.INVALID_RECORD, f"A record of {size} bytes exceeds max.decompressed.message.bytes={limit}"
-            )
-        if size <= 0:
-            return
-        position += size
+def _pieces(batch: RecordBatch, limit: int) -> Iterator[Buffer]:
+    return decompress_pieces(batch.compression, batch.view[BATCH_OVERHEAD:], limit, lean=True)
 
 
-def _check_records(batch: RecordBatch, config: ProduceRules, now_ms: int) -> tuple[int, bool]:
-    """The largest timestamp, and whether offsets ascend one by one. RejectedRecords if a record breaks the rules."""
-    errors: list[RecordError] = []
-    code = ErrorCode.INVALID_RECORD
-    max_timestamp = NO_TIMESTAMP
-    in_order = True
-    for index, record in enumerate(batch.records(config.max_decompressed_bytes)):
-        if record.offset != index:
-            in_order = False
-        if record.timestamp > max_timestamp:
-            max_timestamp = record.timestamp
-        if config.compacted and record.key is None:
-            reason: str | None = "Records in a compacted topic need a key"
-        else:
-            reason = _timestamp_error(record, batch, config, now_ms)
-            if reason is not None:
-                code = ErrorCode.INVALID_TIMESTAMP
-        if reason is not None and len(errors) < _MAX_RECORD_ERRORS:
-            errors.append(RecordError(index, reason))
-    if not errors:
-        return max_timestamp, in_order
-    what = "timestamps" if code == ErrorCode.INVALID_TIMESTAMP else "records"
-    raise RejectedRecords(code, f"The batch has invalid {what}; the first: {errors[0].message}", errors)
+def _check_records(batch: RecordBatch, config: ProduceRules, now_ms: int, budget: int) -> tuple[int, bool]:
+    """The largest timestamp, and whether offsets ascend one by one. WireError if a record breaks the rules."""
+    earliest, latest = -MAX_LONG - 1, MAX_LONG
+    is_stamped = batch.attributes & TIMESTAMP_TYPE_FLAG
+    if not config.log_append_time and not is_stamped:
+        earliest, latest = now_ms - config.timestamp_before_max_ms, now_ms + config.timestamp_after_max_ms
+        if latest > MAX_LONG:
+            latest = MAX_LONG
+    is_compressed = batch.attributes & COMPRESSION_MASK
+    first = b"" if is_compressed else batch.view[BATCH_OVERHEAD:]
+    more = _pieces(batch, min(budget, config.max_decompressed_bytes)) if is_compressed else ()
+    max_timestamp, max_length, in_order, keyless, untimely = loops.check(
+        first, more, batch.records_count, batch.base_timestamp, earliest, latest, config.compacted
+    )
+    if is_compressed and max_length > (limit := config.max_decompressed_record_bytes):
+        text = f"A record of {max_length} bytes exceeds max.decompressed.message.bytes={limit}"
+        raise WireError(ErrorCode.INVALID_RECORD, text)
+    if is_stamped:  # the header's largest timestamp then counts for every record
+        max_timestamp = batch.max_timestamp
+        age = now_ms - max_timestamp
+        is_timely = -config.timestamp_after_max_ms <= age <= config.timestamp_before_max_ms
+        if config.log_append_time or max_timestamp == NO_TIMESTAMP or not is_timely:
+            indexes = range(min(batch.records_count, _MAX_RECORD_ERRORS))
+            untimely = [(index, max_timestamp) for index in indexes if index not in keyless]
+    if keyless or untimely:
+        raise _rejection(keyless, untimely, config, now_ms)
+    return max_timestamp, in_order
 
 
-def _timestamp_error(record: Record, batch: RecordBatch, config: ProduceRules, now_ms: int) -> str | None:
-    if not config.log_append_time and record.timestamp != NO_TIMESTAMP:
-        age = now_ms - record.timestamp
-        if -config.timestamp_after_max_ms <= age <= config.timestamp_before_max_ms:
-            return None
-        low, high = now_ms - config.timestamp_before_max_ms, now_ms + config.timestamp_after_max_ms
-        return f"Timestamp {record.timestamp} is out of range: it should be within [{low}, {high}]"
-    if batch.log_append_time:
+def _rejection(
+    keyless: Sequence[int], untimely: Sequence[tuple[int, int]], config: ProduceRules, now_ms: int
+) -> RejectedRecords:
+    errors = [RecordError(index, "Records in a compacted topic need a key") for index in keyless]
+    errors += (RecordError(index, _timestamp_error(timestamp, config, now_ms)) for index, timestamp in untimely)
+    errors = sorted(errors)[:_MAX_RECORD_ERRORS]
+    code, what = (ErrorCode.INVALID_TIMESTAMP, "timestamps") if untimely else (ErrorCode.INVALID_RECORD, "records")
+    return RejectedRecords(code, f"The batch has invalid {what}; the first: {errors[0].message}", errors)
+
+
+def _timestamp_error(timestamp: int, config: ProduceRules, now_ms: int) -> str:
+    if config.log_append_time or timestamp == NO_TIMESTAMP:
         return "A producer may not set the timestamp type to LogAppendTime"
-    return None
+    low, high = now_ms - config.timestamp_before_max_ms, now_ms + config.timestamp_after_max_ms
+    return f"Timestamp {timestamp} is out of range: it should be within [{low}, {high}]"
+
+
+def _recompress(batch: RecordBatch, codec: Compression, max_timestamp: int, config: ProduceRules) -> RecordBatch:
+    """The batch with the same bytes of records in another codec."""
+    body = bytearray()
+    for piece in compress_pieces(codec, _pieces(batch, config.max_decompressed_bytes), config.compression_level):
+        body += piece
+        if BATCH_OVERHEAD + len(body) > config.max_message_bytes:
+            text = f"In the topic's compression the batch exceeds max.message.bytes={config.max_message_bytes}"
+            raise WireError(ErrorCode.MESSAGE_TOO_LARGE, text)
+    flags = batch.attributes & TRANSACTIONAL_FLAG | (TIMESTAMP_TYPE_FLAG if config.log_append_time else 0)
+    data = assemble_batch(
+        body,
+        attributes=codec | flags,
+        last_offset_delta=batch.last_offset_delta,
+        base_timestamp=batch.base_timestamp,
+        max_timestamp=max_timestamp,
+        producer=(batch.producer_id, batch.producer_epoch, batch.base_sequence),
+        count=batch.records_count,
+    )
+    return RecordBatch(data)
 
 
 def _rebuild(batch: RecordBatch, codec: Compression, config: ProduceRules, now_ms: int) -> RecordBatch:
@@ -361,7 +399,7 @@ def _rebuild(batch: RecordBatch, codec: Compression, config: ProduceRules, now_m
         transactional=batch.is_transactional,
         log_append_time_ms=now_ms if config.log_append_time else None,
     )
-    for record in batch.records(config.max_decompressed_bytes):
+    for record in batch.records(config.max_held_bytes):
         builder.append(record.timestamp, record.key, record.value, record.headers)
     rebuilt = RecordBatch(builder.build())
     if rebuilt.size > config.max_message_bytes:

@@ -21,6 +21,7 @@ from barnabas.protocol.messages.alter_configs import AlterConfigsRequest
 from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResponse
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from barnabas.protocol.messages.list_config_resources import ListConfigResourcesRequest
+from barnabas.protocol.records.loops import COMPILED
 from barnabas.server.settings.definitions import node_definitions
 from barnabas.server.settings.settings import Settings
 from barnabas.storage.config import LogConfig
@@ -290,7 +291,8 @@ def test_a_node_knows_which_of_the_defaults_of_topics_have_no_effect() -> None:
 def test_records_are_looked_at_as_the_node_is_told() -> None:
     settings = {"node.id": 7, "barnabas.record.validation": "full"}
     assert replica_config(Settings.of(settings)).full_record_validation
-    assert not replica_config(Settings.of({"node.id": 7})).full_record_validation
+    assert not replica_config(Settings.of(settings | {"barnabas.record.validation": "batch"})).full_record_validation
+    assert replica_config(Settings.of({"node.id": 7})).full_record_validation == COMPILED
 
 
 # -- groups -----------------------------------------------------------------------------------------------------------

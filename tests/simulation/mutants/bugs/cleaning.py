@@ -14,7 +14,6 @@ from barnabas.protocol.records.batch import RecordBatch
 from barnabas.storage.compaction import cleaner
 from barnabas.storage.compaction.offset_map import OffsetMap
 from barnabas.storage.compaction.record_filter import BatchFilter, _empty
-from barnabas.storage.compaction.records import RawRecord, raw_records
 from barnabas.storage.compaction.transactions import CleanedTransactions
 from barnabas.storage.log import retention
 from barnabas.storage.log.segment_swap import SWAP_SUFFIX, CleanedSegment
@@ -68,22 +67,15 @@ def _put_the_first(self: OffsetMap, key: bytes, offset: int) -> bool:
     return True
 
 
-def _choose_the_first(
-    self: BatchFilter, batch: RecordBatch, payload: bytes, expired: bool
-) -> tuple[list[RawRecord], int]:
-    kept = [
-        record
-        for record in raw_records(payload, batch.records_count)
-        if batch.base_offset + record[4] > self._map.latest_offset
-        or (record[5] is not None and batch.base_offset + record[4] <= self._map.get(record[5]))
-    ]
-    return kept, sum(record[6] for record in kept)
+def _choose_the_first(self: BatchFilter, offsets: Any, keys: Any, tombstones: Any, expired: bool) -> bytearray:
+    firsts = zip(offsets, self._map.get_all(keys), strict=True)
+    return bytearray(offset > self._map.latest_offset or offset <= first for offset, first in firsts)
 
 
 def _choose_no_tombstone(
-    original: Callable[..., Any], kept: BatchFilter, batch: RecordBatch, payload: bytes, expired: bool
+    original: Callable[..., Any], kept: BatchFilter, offsets: Any, keys: Any, tombstones: Any, expired: bool
 ) -> Any:
-    return original(kept, batch, payload, True)
+    return original(kept, offsets, keys, tombstones, True)
 
 
 def _survey_everything(
@@ -164,6 +156,7 @@ def _move_at_once(self: LogStarts, partition: Partition, offset: int, then: Call
 MUTANTS: Final = (
     _cleaning(
         "compaction keeps a key's first record",
+        Patch(OffsetMap, "_put_all", nothing),
         Patch(OffsetMap, "put", _put_the_first),
         Patch(BatchFilter, "_choose", _choose_the_first),
         is_common=True,

@@ -1,4 +1,4 @@
-"""The client's fast ways to write and to read records do what the plain ones do, on whole and on broken bytes."""
+"""The client writes and reads records as `BatchBuilder` and `RecordBatch.records` do, on whole and on broken bytes."""
 
 from __future__ import annotations
 

@@ -10,7 +10,6 @@ from barnabas.protocol.records.batch import DELETE_HORIZON_FLAG, CorruptRecords,
 from barnabas.protocol.records.builder import BatchBuilder
 from barnabas.protocol.records.compression import Compression
 from barnabas.storage.compaction.offset_map import OffsetMap
-from barnabas.storage.compaction.records import raw_records
 from barnabas.storage.log import segment_swap
 from barnabas.storage.log.segment_swap import SegmentTooLarge
 from barnabas.storage.log.timestamps import offset_for_timestamp
@@ -294,7 +293,7 @@ def test_a_map_with_room_for_one_key_gets_on(compacted):
     assert left(compacted)[:2] == [(8, b"a", b"4"), (9, b"b", b"4")]
 
 
-@pytest.mark.parametrize("key_bytes", [4, 24, 25, 300])
+@pytest.mark.parametrize("key_bytes", [4, 24, 25, 36, 63, 64, 300])
 def test_the_map_takes_no_more_memory_than_it_may(key_bytes):
     limit = 4 << 20
     keys = OffsetMap(limit)
@@ -306,7 +305,7 @@ def test_the_map_takes_no_more_memory_than_it_may(key_bytes):
     tracemalloc.stop()
     assert 0.4 * limit < taken <= limit
     assert keys.put((0).to_bytes(4, "big") + bytes(key_bytes - 4), 1 << 41)
-    assert keys.get((0).to_bytes(4, "big") + bytes(key_bytes - 4)) == 1 << 41
+    assert list(keys.get_all([bytes(key_bytes), b"other", None])) == [1 << 41, -1, -1]
 
 
 # What is wrong with a log
@@ -353,21 +352,28 @@ def test_records_are_walked_as_protocol_reads_them():
         key = None if number % 7 == 0 else bytes(number)
         builder.append(1 << (number % 60), key, None if number % 5 == 0 else bytes(number * 3))
     batch = parse_batch(builder.build())
-    walked = list(raw_records(bytes(batch.payload()), batch.records_count))
+    (outline,) = batch.outlines()
     read = list(batch.records())
-    assert [(each[4], each[5], bool(each[6])) for each in walked] == [
+    assert list(zip(outline[0], *outline[2:], strict=True)) == [
         (record.offset, None if record.key is None else bytes(record.key), record.value is None) for record in read
     ]
 
 
 def test_a_payload_that_is_cut_or_too_long_is_corrupt():
-    payload = bytes(keyed_batch([(b"a", b"1"), (b"bb", None), (b"c" * 100, b"3" * 200)]).payload())
-    assert len(list(raw_records(payload, 3))) == 3
-    for size in range(len(payload)):
+    batch = keyed_batch([(b"a", b"1"), (b"bb", None), (b"c" * 100, b"3" * 200)])
+    payload = bytes(batch.payload())
+    assert [offsets for offsets, *_ in batch.outlines(payload)] == [[0, 1, 2]]
+    for wrong in (payload + b"x", *(payload[:size] for size in range(len(payload)))):
         with pytest.raises(CorruptRecords):
-            list(raw_records(payload[:size], 3))
-    with pytest.raises(CorruptRecords):
-        list(raw_records(payload + b"x", 3))
-    for count in (0, 1, 2, 4):
+            list(batch.outlines(wrong))
+    for batch.records_count in (0, 1, 2, 4):
         with pytest.raises(CorruptRecords):
-            list(raw_records(payload, count))
+            list(batch.outlines(payload))
+
+
+@pytest.mark.parametrize("key_bytes", [8, 63, 64, 300])
+def test_a_batch_of_thousands_keeps_the_last_record_of_each_key(compacted, key_bytes):
+    keys = [str(number % 1500).encode().rjust(key_bytes if number % 3 else 4) for number in range(2600)]
+    append(compacted, *((key, b"v") for key in keys))
+    roll_and_clean(compacted)
+    assert [offset for offset, _, _ in left(compacted)] == list(range(1100, 2601))
