@@ -68,7 +68,7 @@ simulate-clients: $(VENV)/installed-dev
 
 # Gives damaged batches to the compiled module, under sanitizers: SEEDS=n from FIRST=n on. It needs a C compiler and libasan.
 fuzz: $(VENV)/installed-dev
-	$(BIN)/python tests/support/record_fuzz.py $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),100000)
+	$(BIN)/python -m tests.support.protocol.record_fuzz $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),100000)
 
 # Checks that the simulation finds every deliberate bug. It takes about a quarter of an hour, and longer once seeds are stale.
 # `python -m tests.simulation.mutants WORD` prints a new seed for each bug with that word in its name.

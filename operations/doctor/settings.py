@@ -28,6 +28,7 @@ def check(seen: Examination) -> Iterator[Finding]:
     yield from _min_isr(seen)
     yield from _unclean(seen)
     yield from _defaults(seen, brokers)
+    yield from _unchecked_records(seen)
 
 
 def _names(seen: Examination, has: Callable[[TopicDescription], bool]) -> list[str]:
@@ -149,6 +150,21 @@ def _defaults(seen: Examination, brokers: int) -> Iterator[Finding]:
                 "new topics get fewer replicas than this cluster could give them",
                 f"set {name}={wanted} in the nodes' properties files, or use --replication-factor for each topic",
             )
+
+
+def _unchecked_records(seen: Examination) -> Iterator[Finding]:
+    name = "barnabas.record.validation"
+    brokers = [int(broker) for broker, settings in seen.broker_configs.items() if settings.get(name) == "batch"]
+    if brokers:
+        yield Finding(
+            Severity.NOTE,
+            "unchecked-records",
+            named_brokers(brokers),
+            f"{name} is batch, the default of a broker without the compiled module",
+            "a faulty producer can store records that no consumer can read",
+            "run `barnabas --version` there. If the module is missing, install a C compiler and Python's headers, and "
+            "then Barnabas again. Otherwise remove the setting",
+        )
 
 
 def _numbers(configs: Mapping[str, Mapping[str, str | None]], name: str) -> dict[int, int]:

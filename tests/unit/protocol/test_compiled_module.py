@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from barnabas.protocol.records import _compiled, twin
-from tests.support.record_fuzz import INT64, SOURCE, compare, fuzz
+from tests.support.protocol.record_fuzz import INT64, SOURCE, compare, fuzz
 
 numbers = st.integers(-100, 100) | st.integers(-INT64, INT64 - 1)
 fields = st.none() | st.binary(max_size=80) | st.just(bytes(9000))
@@ -108,6 +108,7 @@ def test_a_variable_chooses_the_twin(value, module):
     assert said.decode().strip() == f"barnabas.protocol.records.{module}"
 
 
+@pytest.mark.long
 def test_the_sanitizers_find_nothing():
     done = fuzz(1, 500)
     assert done.stdout.endswith("500 seeds from 1 on passed\n"), done.stderr + done.stdout[-20:]
@@ -121,6 +122,7 @@ def test_the_sanitizers_find_nothing():
     ],
     ids=["a byte too far", "an overflow"],
 )
+@pytest.mark.long
 def test_the_sanitizers_find_a_deliberate_bug(right, wrong, report, tmp_path):
     source = tmp_path / "_compiled.c"
     source.write_text(SOURCE.read_text().replace(right, wrong))

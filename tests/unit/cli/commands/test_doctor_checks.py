@@ -197,6 +197,13 @@ def test_defaults_for_topics_to_come() -> None:
     assert list(settings.check(seen(HEALTHY, cluster=brokers(1), broker_configs=configs))) == []
 
 
+def test_brokers_without_the_compiled_module_are_named() -> None:
+    configs = {"1": {"barnabas.record.validation": "full"}, "2": {"barnabas.record.validation": "batch"}, "3": {}}
+    [found] = settings.check(seen(HEALTHY, broker_configs=configs))
+    assert (found.severity, found.check, found.entity) == (Severity.NOTE, "unchecked-records", "broker 2")
+    assert "without the compiled module" in found.problem
+
+
 def voters(*behind_ms: int, leader: int = 1) -> QuorumDescription:
     """Voters 1 and on, each so far behind; -1: it never followed."""
     now = 1_000_000

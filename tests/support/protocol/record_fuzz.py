@@ -1,6 +1,6 @@
 """Fuzzes the compiled module under AddressSanitizer and UBSan, and compares every result with its twin's.
 
-    python tests/support/record_fuzz.py FIRST_SEED SEEDS
+    python -m tests.support.protocol.record_fuzz FIRST_SEED SEEDS
 
 Each seed makes one batch, damages it in several ways, and gives it to every function. A failure names its seed.
 """

@@ -1,0 +1,62 @@
+"""pip installs Barnabas from its source distribution, with and without a C compiler. Needs the package index."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+PIP = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check", "--no-input"]
+PROGRAM = """
+import barnabas.cli.main
+from barnabas.protocol.records.batch import RecordBatch
+from barnabas.protocol.records.builder import build_from_columns
+from barnabas.server.settings.settings import Settings
+
+print(barnabas.__file__)
+print(list(RecordBatch(build_from_columns([5], [b"k"], [b"v"], [()])).columns()))
+print(Settings.of({"node.id": 1}).str("barnabas.record.validation"))
+barnabas.cli.main.main()
+"""
+
+
+def run(*command, cwd, **variables):
+    environment = os.environ | {"BARNABAS_PURE_PYTHON": ""} | variables
+    done = subprocess.run(command, cwd=cwd, env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+@pytest.fixture(scope="module")
+def sdist(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("sdist")
+    unwanted = shutil.ignore_patterns(".*", "*.so", "*.egg-info", "__pycache__", "build", "dist", "docs", "tests")
+    shutil.copytree(ROOT, folder / "source", symlinks=True, ignore=unwanted)
+    run(*PIP, "install", "--target", "tools", "build", cwd=folder)
+    run(sys.executable, "-m", "build", "--sdist", "--outdir", ".", "source", cwd=folder, PYTHONPATH="tools")
+    [archive] = folder.glob("*.tar.gz")
+    return archive
+
+
+@pytest.mark.parametrize(
+    ("compiler", "validation", "says"),
+    [
+        ("cc", "full", "(with the compiled module)"),
+        ("/no/compiler", "batch", "(without the compiled module: it was installed without a C compiler"),
+    ],
+    ids=["with a compiler", "without a compiler"],
+)
+def test_it_installs_and_says_what_runs(sdist, tmp_path, compiler, validation, says):
+    options = ["--no-deps", "--no-cache-dir", "--no-compile", "--target", "site"]
+    run(*PIP, "install", *options, sdist, cwd=tmp_path, CC=compiler)
+    said = run(sys.executable, "-c", PROGRAM, "--version", cwd=tmp_path, PYTHONPATH=str(tmp_path / "site"))
+    path, columns, default, version = said.splitlines()
+    assert Path(path).is_relative_to(tmp_path)
+    assert (columns, default) == ("[([0], [5], [b'k'], [b'v'], [[]])]", validation)
+    assert says in version
+    records = tmp_path / "site" / "barnabas" / "protocol" / "records"
+    assert (records / "_compiled.pyi").exists()
+    assert (records / "_compiled.abi3.so").exists() == (validation == "full")
