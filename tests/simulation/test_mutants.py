@@ -2,9 +2,9 @@
 
 A seed is another run as soon as the code is another, so a bug that was found in some run may be found in another one
 now. `make mutants` looks for every bug in the run that showed it last and then in others, up to 200, over all cores,
-and fails where none shows it: some minutes in all. `make test` searches in the same way for the quick ones: the bugs
-that many runs show, and those that the quorum or replication shows alone. Only `make mutants` also checks that the run
-passes without the bug.
+and fails where none shows it: some minutes in all. `make test-long` searches in the same way for the quick ones: the
+bugs that many runs show, and those that the quorum or replication shows alone. Only `make mutants` also checks that the
+run passes without the bug.
 """
 
 from __future__ import annotations
@@ -32,6 +32,7 @@ def search(request: pytest.FixtureRequest) -> Iterator[Search]:
         yield begun
 
 
+@pytest.mark.proof
 @pytest.mark.skipif(not looks_for_all, reason="`make mutants` looks for all deliberate bugs")
 @pytest.mark.parametrize("mutant", MUTANTS, ids=str)
 def test_a_broken_promise_is_found(search: Search, mutant: Mutant) -> None:
@@ -40,6 +41,7 @@ def test_a_broken_promise_is_found(search: Search, mutant: Mutant) -> None:
     print(finding)
 
 
+@pytest.mark.long
 @pytest.mark.skipif(looks_for_all, reason="all deliberate bugs are looked for")
 @pytest.mark.parametrize("mutant", QUICK, ids=str)
 def test_a_quick_bug_is_found(mutant: Mutant) -> None:
