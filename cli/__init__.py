@@ -1,3 +1,3 @@
-"""The `barnabas` command, with one file for each noun. It sits above every package but `testing`, and none of those
-packages imports it.
+"""The `barnabas` command, with a folder or a file for each noun. It parses, calls and prints. No other package imports
+it.
 """
