@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import Final
 
 from barnabas.broker.dynamic_config import dynamic_broker_configs
@@ -59,6 +60,8 @@ timeouts."""
 
 def node_page() -> str:
     definitions = dict(sorted(node_definitions().items()))
+    validation = definitions["barnabas.record.validation"]  # its default depends on the installation, the page must not
+    definitions[validation.name] = replace(validation, default="full")
     effective = [each for name, each in definitions.items() if without_effect.of_node(name) is None]
     own = [[*_node_row(each), each.meaning] for each in effective if each.meaning]
     return markdown.page(

@@ -96,6 +96,16 @@ class _Reader:
         self.at += length
 
     def _varint(self, bits: int = 32) -> int:
+        at, piece = self.at, self.piece
+        try:  # almost all varints have one or two bytes
+            if (low := piece[at]) < 0x80:
+                self.at = at + 1
+                return (low >> 1) ^ -(low & 1)
+            if (high := piece[at + 1]) < 0x80:
+                self.at = at + 2
+                return (high << 6 | (low & 0x7F) >> 1) ^ -(low & 1)
+        except IndexError:
+            pass  # the loop takes the next piece
         zigzag = shift = 0
         while True:
             try:
@@ -118,7 +128,10 @@ class _Reader:
         start = self.at
         if not 0 <= length <= end - self.passed - start:
             raise ValueError("a field does not fit into its record")
-        self._skip(length)
+        self.at += length
+        if self.at > len(self.piece):
+            self.at = start
+            self._skip(length)
         return bytes(self.piece[start : self.at]) if self.more is None else b""
 
 
