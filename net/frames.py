@@ -23,7 +23,8 @@ from barnabas.protocol.errors import RemoteProtocolError
 
 _LENGTH: Final = Struct(">i")
 _LAZY_ABOVE: Final = 1_250_000
-_SCRATCH_BYTES: Final = 16 * 1024
+_SCRATCH_BYTES: Final = 128 * 1024
+"""Enough for the five batches of 16 KiB that a producer has under way."""
 
 
 class _Scratch(threading.local):
@@ -78,14 +79,16 @@ class FrameReader:
         while end - position >= 4:
             size = _LENGTH.unpack_from(data, position)[0]
             position += 4
-            self._check(size)
+            if not 0 <= size <= self.max_bytes:
+                raise self._too_large(size)
             if size <= end - position:
                 self.frames.append(memoryview(bytearray(data[position : position + size])))
                 position += size
             else:
                 self._begin(size, data[position:])
                 return
-        self._head = bytes(data[position:])
+        if position < end:
+            self._head = bytes(data[position:])
 
     def filled(self, count: int) -> None:
         """`count` bytes were received into `target`."""
@@ -127,11 +130,10 @@ class FrameReader:
         """The size of the frame that `target` belongs to; 0 if there is none."""
         return 0 if self._received is None else len(self._received)
 
-    def _check(self, size: int) -> None:
+    def _too_large(self, size: int) -> FrameTooLarge:
         if size < 0:
-            raise FrameTooLarge(size, f"a frame of negative length {size}")
-        if size > self.max_bytes:
-            raise FrameTooLarge(size, f"a frame of {size} bytes, more than the {self.max_bytes} allowed")
+            return FrameTooLarge(size, f"a frame of negative length {size}")
+        return FrameTooLarge(size, f"a frame of {size} bytes, more than the {self.max_bytes} allowed")
 
     def _begin(self, size: int, beginning: memoryview) -> None:
         try:

@@ -31,12 +31,16 @@ class SendQueue:
 
     def head(self) -> Sequence[Part]:
         """The next parts to give to `Transport.send_nowait`."""
-        return list(islice(self._parts, _AT_ONCE))
+        parts = self._parts
+        return list(parts if len(parts) <= _AT_ONCE else islice(parts, _AT_ONCE))
 
     def sent(self, count: int) -> None:
         """The first `count` bytes are gone."""
         self.size -= count
         parts = self._parts
+        if not self.size:
+            parts.clear()
+            return
         while count:
             length = len(parts[0])
             if count < length:

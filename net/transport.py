@@ -155,8 +155,13 @@ class SocketTransport:
                 await self.wait_readable()
 
     def send_nowait(self, parts: Sequence[Part]) -> int:
-        taken = 0
         index, count = 0, len(parts)
+        if count == 1 and not isinstance(only := parts[0], FileSlice):
+            try:
+                return self._socket.send(only)
+            except BlockingIOError:
+                return 0
+        taken = 0
         while index < count:
             start = index
             while index < count and index - start < _IOV_MAX and not isinstance(parts[index], FileSlice):

@@ -22,7 +22,7 @@ follower. The leader epoch of every request is checked first. With `flush.messag
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final, Protocol
 
 from barnabas.broker.partitions.divergence import shared_end
@@ -315,6 +315,15 @@ class Partition:
             self._appended(role, now)
         return result
 
+    def append_checked(self, role: LeaderRole, batches: Sequence[RecordBatch], now: float, now_ms: int) -> None:
+        """Append several batches, and wake the waiters once. Raises like `PartitionLog.append_checked`."""
+        end_offset = self.log.log_end_offset
+        try:
+            self.log.append_checked(batches, role.leader_epoch, now_ms)
+        finally:
+            if self.log.log_end_offset > end_offset:
+                self._appended(role, now)
+
     def append_marker(
         self, role: LeaderRole, marker: RecordBatch, now: float, now_ms: int, *, transaction_version: int
     ) -> AppendResult:
@@ -348,6 +357,9 @@ class Partition:
 
     def await_acknowledgement(self, part: AwaitedOffset, acks: int) -> None:
         """Complete this part of a produce once its offset is acknowledged, or never will be."""
+        if self.error:
+            part.settle(self.error)
+            return
         if self._held is not None:
             self._held.append((part, acks))
             return

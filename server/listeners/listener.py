@@ -28,6 +28,7 @@ from barnabas.server.monitoring.connection_warnings import Complaints
 from barnabas.server.monitoring.metrics import ServerStatistics
 from barnabas.server.requests.connection import Connection, ConnectionContext, ConnectionLimits
 from barnabas.server.requests.dispatch import ApiTable
+from barnabas.server.requests.outbox import Outbox
 from barnabas.server.requests.request_memory import RequestMemory
 from barnabas.server.settings.endpoints import ListenerAddress, advertised_listeners, inter_broker_listener, listeners
 from barnabas.server.settings.settings import Settings, SettingsError
@@ -86,6 +87,7 @@ class Server:
         )
         most = settings.int("queued.max.request.bytes")
         self._memory: Final = RequestMemory(most) if most >= 0 else None
+        self._outbox: Final = Outbox()
         self._new_logins: Final = partial(_logins, users=users, clock_ms=clock_ms, audit=audit)
         self._wanted: list[ListenerAddress] = listeners(settings)
         """The listeners that the settings name."""
@@ -313,6 +315,7 @@ class Server:
                 self._logins.get(name),
                 self.quotas,
                 self._memory,
+                self._outbox,
             )
         return found
 

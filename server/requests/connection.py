@@ -1,16 +1,20 @@
 """One client's connection: frames in, replies out in order. `dispatch` turns the frames into requests.
 
-The shell around `FrameReader` and `Pipeline`. One task reads. A reply is sent directly from the call of
-`Request.reply`. If the socket does not take all of it, a writer task sends the rest, and exits when the queue is empty.
+The shell around `FrameReader` and `Pipeline`. One task reads. The requests that one read brought are one piece of
+work, during which no other task runs: their handlers may do a step for all of them at once (`defer`), and all replies
+leave together at the end (`outbox.py`). A later reply is sent directly from the call of `Request.reply`. If the socket
+does not take everything, a writer task sends the rest, and exits when the queue is empty.
+
 A client that does not read its replies, or sends half a frame, holds up only its own connection.
 """
 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from math import inf
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import trio
 
@@ -23,6 +27,7 @@ from barnabas.protocol.types import Part
 from barnabas.server.authentication.principal import ANONYMOUS, Principal
 from barnabas.server.logging import get_logger
 from barnabas.server.monitoring.metrics import ServerStatistics
+from barnabas.server.requests.outbox import Outbox
 from barnabas.server.requests.response_order import MAX_BYTES, MAX_IN_FLIGHT, Pipeline, Slot
 from barnabas.server.timers import Timer, Timers
 
@@ -35,7 +40,7 @@ if TYPE_CHECKING:
 
 log = get_logger("barnabas.server.connection")
 
-_BEFORE_YIELD_REQUESTS: Final = 32
+_BEFORE_YIELD_REQUESTS: Final = 64
 _BEFORE_YIELD_BYTES: Final = 4 * 1024 * 1024
 
 
@@ -47,6 +52,15 @@ class ConnectionLimits:
     max_idle: float = 600.0
     max_in_flight: int = MAX_IN_FLIGHT
     max_queued_bytes: int = MAX_BYTES
+
+
+class KnownHeader(NamedTuple):
+    """A request's header without the correlation id. `rest` is its bytes after that id, up to the body."""
+
+    api_key: int
+    version: int
+    client_id: str | None
+    rest: bytes
 
 
 @dataclass(slots=True, frozen=True, eq=False)
@@ -68,6 +82,8 @@ class ConnectionContext:
     quotas: ClientQuotas | None = None
     memory: RequestMemory | None = None
     """The memory budget for the requests of all listeners, if there is a limit."""
+    outbox: Outbox = field(default_factory=Outbox)
+    """Shared by all listeners, because a request on one can complete requests on another."""
 
 
 class Connection:
@@ -77,10 +93,13 @@ class Connection:
         "_begun_at",
         "_close_hooks",
         "_context",
+        "_deferred",
         "_draining",
         "_frames",
         "_held",
         "_idle_timer",
+        "_is_handling",
+        "_outbox",
         "_paused",
         "_pipeline",
         "_reading",
@@ -91,6 +110,7 @@ class Connection:
         "close_reason",
         "closed",
         "has_paused",
+        "last_header",
         "listener",
         "login",
         "peer",
@@ -116,6 +136,8 @@ class Connection:
         """Whether the client has sat out a pause on this connection."""
         self.software = ""
         """The client's name and version, if it has sent them with ApiVersions."""
+        self.last_header: KnownHeader | None = None
+        """The header of the last request. The next one often differs only in its correlation id."""
         self.closed = False
         self.close_reason: str | None = None
         limits = context.limits
@@ -133,6 +155,9 @@ class Connection:
         self._paused: trio.Event | None = None  # set when the reader may resume
         self._unmute_timer: Timer | None = None
         self._reading = trio.CancelScope()
+        self._outbox = context.outbox
+        self._is_handling = False
+        self._deferred: Callable[[], None] | None = None
         self._draining = False
         self._writing = False
 
@@ -195,8 +220,7 @@ class Connection:
         self._reading.cancel()
 
     async def _read(self) -> None:
-        frames, transport, handle = self._frames, self._transport, self._context.handle
-        memory = self._context.memory
+        frames, transport, memory = self._frames, self._transport, self._context.memory
         requests = size = 0
         while not self.closed:
             if requests >= _BEFORE_YIELD_REQUESTS or size >= _BEFORE_YIELD_BYTES:
@@ -206,9 +230,7 @@ class Connection:
                 await self._wait_for_room()
                 continue
             if frames.frames:
-                frame = frames.frames.popleft()
-                requests += 1
-                handle(self, frame)
+                requests += self._handle_frames(_BEFORE_YIELD_REQUESTS - requests)
                 if self._held and frames.target is None:
                     self._give_back()
                 continue
@@ -217,6 +239,11 @@ class Connection:
                 await memory.take(size_of_request)
                 self._held = size_of_request
                 continue
+            if frames.drained:
+                frames.drained = False
+                requests = size = 0
+                await transport.wait_readable()
+                continue
             try:
                 count = frames.receive_nowait(transport)
             except BlockingIOError:
@@ -224,8 +251,8 @@ class Connection:
                 await transport.wait_readable()
                 continue
             except (FrameTooLarge, NoMemoryForFrame):
-                while frames.frames:  # these requests came before it
-                    handle(self, frames.frames.popleft())
+                while frames.frames and not self.closed:  # these requests came before it
+                    self._handle_frames(1)
                 raise
             self.active_at = trio.current_time()
             if frames.target is None:
@@ -237,6 +264,43 @@ class Connection:
                 if frames.partial:
                     self.close("the client closed in the middle of a request")
                 self._close("closed by the client", cause=False)
+
+    def _handle_frames(self, most: int) -> int:
+        """Handle up to `most` frames, and at least one, as one piece of work. Returns their number."""
+        frames, pipeline, handle = self._frames.frames, self._pipeline, self._context.handle
+        self._outbox.open()
+        self._is_handling = True
+        try:
+            handle(self, frames.popleft())
+            count = 1
+            while frames and count < most and pipeline.may_read and not self.closed:
+                handle(self, frames.popleft())
+                count += 1
+        finally:
+            self._is_handling = False
+            try:
+                self.catch_up()
+            finally:
+                self._outbox.send()
+        return count
+
+    def defer(self, step: Callable[[], None]) -> None:
+        """Let a handler do `step` once for a series of requests, instead of once for each.
+
+        The series ends with the last request that was read, or before a request of another API. So only that handler
+        runs in the meantime. A request that was held back belongs to no series, and its step is done at once.
+        """
+        if self._is_handling:
+            self._deferred = step
+        else:
+            step()
+
+    def catch_up(self) -> None:
+        """Do the deferred step now, if there is one."""
+        step = self._deferred
+        if step is not None:
+            self._deferred = None
+            step()
 
     def mute(self, seconds: float) -> None:
         """Read no requests for this many seconds, because the client has used more than its quota."""
@@ -266,7 +330,12 @@ class Connection:
 
     def complete(self, slot: Slot, parts: list[Part]) -> None:
         """Send the reply to an open request when its turn comes. No parts means that no reply is sent."""
-        if self._pipeline.complete(slot, parts) and not self._writing:
+        if self._pipeline.complete(slot, parts) or self._paused is not None:
+            self._outbox.add(self)
+
+    def send_replies(self) -> None:
+        """Send the replies whose turn has come."""
+        if not self._writing and not self.closed:
             try:
                 self._send()
             except (OSError, MemoryError) as error:
@@ -275,7 +344,8 @@ class Connection:
             if self._pipeline.queue.size:
                 self._writing = True
                 self._context.nursery.start_soon(self._write)
-        self._maybe_resume()
+        if self._paused is not None:
+            self._maybe_resume()
 
     def _send(self) -> None:
         """Send until nothing is left or the socket is full."""
@@ -286,7 +356,7 @@ class Connection:
             count = self._transport.send_nowait(parts)
             pipeline.sent(count)
             self.active_at = trio.current_time()
-            if count < sum(map(len, parts)):
+            if queue.size and count < sum(map(len, parts)):
                 return
 
     async def _write(self) -> None:
@@ -374,6 +444,9 @@ class Connection:
         if cause:
             self._context.statistics.closed_for_cause += 1
             self.warn("connection closed", reason, software=self.software)
+        if self._outbox.is_open and not self._writing:
+            with suppress(OSError, MemoryError):  # replies from before the reason to close
+                self._send()
         self._transport.close()
         self._idle_timer.cancel()
         if self._unmute_timer is not None:

@@ -22,20 +22,20 @@ from barnabas.net.addresses import host_of
 from barnabas.protocol import codec, framing
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError, RemoteProtocolError
+from barnabas.protocol.framing import RequestHeader
 from barnabas.protocol.messages.index import APIS as API_NAMES
 from barnabas.server.authentication.principal import Principal
 from barnabas.server.late_imports import import_late
 from barnabas.server.logging import get_logger
 from barnabas.server.monitoring.metrics import ApiStatistics
 from barnabas.server.requests.apis import APIS, served_request_class
-from barnabas.server.requests.connection import Connection
+from barnabas.server.requests.connection import Connection, KnownHeader
 from barnabas.server.requests.response_order import Slot
 from barnabas.server.requests.throttling import count_arrival, count_work, throttled
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
 
-    from barnabas.protocol.framing import RequestHeader
     from barnabas.protocol.message import RequestMessage, ResponseMessage
     from barnabas.protocol.messages.api_versions import ApiVersionsRequest
     from barnabas.protocol.types import Part
@@ -51,10 +51,12 @@ else:
 log = get_logger("barnabas.server.dispatch")
 
 _KEY_VERSION_ID: Final = Struct(">hhi")
+_ID_END: Final = _KEY_VERSION_ID.size
 # librdkafka before 2.9 assumes that a broker without Produce v0 cannot compress (KAFKA-18659), so Kafka announces
 # versions that it refuses.
 _ANNOUNCED_MIN: Final = {ApiKey.PRODUCE: 0}
 _ANY_NODE: Final = -1
+_LONGEST_KNOWN_HEADER: Final = 1024
 _LOGIN: Final = {ApiKey.SASL_HANDSHAKE: "handle_handshake", ApiKey.SASL_AUTHENTICATE: "handle_authenticate"}
 _BEFORE_LOGIN: Final = frozenset((ApiKey.API_VERSIONS, *_LOGIN))
 _SOFTWARE: Final = re.compile(r"[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?")
@@ -68,7 +70,8 @@ class Request(Slot, Generic[M]):
     def __init__(
         self, header: RequestHeader, body: M, connection: Connection, api: Api, received_at: float, size: int
     ) -> None:
-        super().__init__(size)
+        self.size = size
+        self.reply_parts = None
         self.header: Final = header
         self.body: Final = body
         self.connection: Final = connection
@@ -269,8 +272,9 @@ class ApiTable:
 
         Raises RemoteProtocolError if it cannot be decoded or is not served.
         """
-        if len(frame) < _KEY_VERSION_ID.size:
-            raise RemoteProtocolError(f"a request of {len(frame)} bytes, too short for a header")
+        size = len(frame)
+        if size < _ID_END:
+            raise RemoteProtocolError(f"a request of {size} bytes, too short for a header")
         login = connection.login
         if login is not None and login.bare:
             _take_bare(connection, login, frame)
@@ -290,15 +294,30 @@ class ApiTable:
             )
         if login is not None and api_key not in _BEFORE_LOGIN:
             login.check(api.name, trio.current_time())
-        header, offset = framing.decode_request_header(frame)
-        body, _ = codec.decode(api.request_class, version, frame, offset)
-        request: Request = Request(header, body, connection, api, connection.active_at, len(frame))
-        api.statistics.bytes_in += len(frame)
+        known = connection.last_header
+        if (
+            known is not None
+            and known.api_key == api_key
+            and known.version == version
+            and known.rest == frame[_ID_END : (offset := _ID_END + len(known.rest))]
+        ):
+            header = RequestHeader(api_key, version, correlation_id, known.client_id)
+        else:
+            connection.catch_up()
+            header, offset = framing.decode_request_header(frame)
+            if offset <= _LONGEST_KNOWN_HEADER:
+                connection.last_header = KnownHeader(api_key, version, header.client_id, bytes(frame[_ID_END:offset]))
+            else:
+                connection.last_header = None
+        body, _ = codec.decode(served_request_class(api.key), version, frame, offset)
+        request: Request = Request(header, body, connection, api, connection.active_at, size)
+        api.statistics.bytes_in += size
         connection.open(request)
         if (quotas := connection.quotas) is not None and quotas.is_on:
             started = trio.current_time()
             count_arrival(request, started)
             request.give_to(api)
+            connection.catch_up()  # the deferred step is this client's work too
             count_work(request, started)
         else:
             request.give_to(api)

@@ -58,7 +58,7 @@ class Pipeline:
     @property
     def may_read(self) -> bool:
         return (
-            self.in_flight < self._max_in_flight
+            len(self._waiting) + len(self._sending) < self._max_in_flight
             and self._bytes + self.queue.size < self._max_bytes
             and not self.is_muted
         )
@@ -82,7 +82,7 @@ class Pipeline:
         if slot.reply_parts is not None:
             raise LocalProtocolError("a request is replied to twice")
         slot.reply_parts = reply
-        size = sum(map(len, reply))
+        size = len(reply[0]) if len(reply) == 1 else sum(map(len, reply))
         self._bytes += size - slot.size
         slot.size = size
         waiting = self._waiting
@@ -107,6 +107,9 @@ class Pipeline:
         """The socket took the first `count` bytes of the queue."""
         self.queue.sent(count)
         sending = self._sending
+        if not self.queue.size:
+            sending.clear()
+            return
         while count and sending[0] <= count:
             count -= sending.popleft()
         if count:

@@ -149,11 +149,21 @@ class PartitionLog:
         `sequenced` is False for a coordinator's own batches. Raises StorageError, and WireError for the producer's
         mistakes (`storage/producers/state.py`) and RECORD_LIST_TOO_LARGE.
         """
+        return self.check_as_leader(batch, sequenced=sequenced) or self._append_one(batch, leader_epoch, now_ms)
+
+    def check_as_leader(self, batch: RecordBatch, *, sequenced: bool = True) -> AppendResult | None:
+        """None if the batch may be appended now, or the original's place if it is a duplicate. Else WireError."""
         if batch.has_producer_id:
             known = self.producers.check(batch, sequenced=sequenced)
             if known is not None:
                 return AppendResult(known.first_offset, known.last_offset, True, known.timestamp, 0)
-        return self._append_checked(batch, leader_epoch, now_ms)
+        if batch.size > self.config.segment_bytes:
+            raise WireError(
+                ErrorCode.RECORD_LIST_TOO_LARGE,
+                f"Message batch size is {batch.size} bytes in append to partition {self.topic}-{self.partition},"
+                f" which exceeds the maximum configured segment size of {self.config.segment_bytes}.",
+            )
+        return None
 
     def append_marker(
         self, batch: RecordBatch, leader_epoch: int, now_ms: int, *, transaction_version: int
@@ -162,25 +172,36 @@ class PartitionLog:
         marker = end_txn_marker(next(batch.records()))
         if marker is not None:
             self.producers.check_marker(batch, marker, transaction_version)
-        return self._append_checked(batch, leader_epoch, now_ms)
+        return self._append_one(batch, leader_epoch, now_ms)
 
-    def _append_checked(self, batch: RecordBatch, leader_epoch: int, now_ms: int) -> AppendResult:
-        size = batch.size
-        if size > self.config.segment_bytes:
-            raise WireError(
-                ErrorCode.RECORD_LIST_TOO_LARGE,
-                f"Message batch size is {size} bytes in append to partition {self.topic}-{self.partition},"
-                f" which exceeds the maximum configured segment size of {self.config.segment_bytes}.",
-            )
-        base_offset = self.log_end_offset
-        last_offset = base_offset + batch.last_offset_delta
-        if self.active.must_roll(size, last_offset, batch.max_timestamp, now_ms, self.config):
-            self.roll(now_ms)
-        batch.assign(base_offset, leader_epoch)
-        self._write(batch.view)
-        self._count(batch)
+    def _append_one(self, batch: RecordBatch, leader_epoch: int, now_ms: int) -> AppendResult:
+        self.append_checked((batch,), leader_epoch, now_ms)
         timestamp = batch.max_timestamp if batch.log_append_time else -1
-        return AppendResult(base_offset, last_offset, False, timestamp, size)
+        return AppendResult(batch.base_offset, batch.last_offset, False, timestamp, batch.size)
+
+    def append_checked(self, batches: Sequence[RecordBatch], leader_epoch: int, now_ms: int) -> None:
+        """Give checked batches their offsets, and append them with one write.
+
+        If a segment may end among them, they are written one by one. Only then can some of them be in the log after a
+        StorageError.
+        """
+        offset, size, latest, views = self.log_end_offset, 0, batches[0].max_timestamp, []
+        for batch in batches:
+            batch.assign(offset, leader_epoch)
+            offset += batch.last_offset_delta + 1
+            size += batch.size
+            if batch.max_timestamp > latest:
+                latest = batch.max_timestamp
+            views.append(batch.view)
+        active = self.active
+        rolls = active.must_roll(size, offset - 1, latest, now_ms, self.config)
+        if len(batches) > 1 and (rolls or not active.size):
+            for batch in batches:
+                self.append_checked((batch,), leader_epoch, now_ms)
+            return
+        if rolls:
+            self.roll(now_ms)
+        self._write(views, batches)
 
     def append_as_follower(
         self, records: Buffer, now_ms: int, *, leader_epoch: int | None = None, verify: bool = True
@@ -212,30 +233,28 @@ class PartitionLog:
         if self.active.must_roll(len(data), run[-1].last_offset, latest, now_ms, self.config):
             fits = run[-1].last_offset - self.log_end_offset <= MAX_RELATIVE_OFFSET
             self.roll(now_ms, None if fits else run[0].base_offset)
-        self._write(data)
-        for batch in run:
-            self._count(batch)
+        self._write((data,), run)
 
-    def _write(self, data: memoryview) -> None:
-        segment = self._segments[-1]
+    def _write(self, data: Sequence[memoryview], batches: Sequence[RecordBatch]) -> None:
+        """Write the batches' bytes, and then update everything that depends on them."""
+        segment, producers, epoch = self._segments[-1], self.producers, self.epochs.latest
         file = segment.file()
         try:
-            file.pwritev((data,), segment.size)
+            file.pwritev(data, segment.size)
         except StorageError:
             # The rest of a torn batch must not remain after a shorter batch that is later written over its beginning.
             with suppress(StorageError):
                 file.truncate(segment.size)
             raise
-
-    def _count(self, batch: RecordBatch) -> None:
-        """The batch is written: update everything that depends on it."""
-        last_offset = batch.base_offset + batch.last_offset_delta
-        segment, producers = self._segments[-1], self.producers
-        segment.note(batch.size, last_offset, batch.max_timestamp)
-        if batch.leader_epoch != self.epochs.latest and batch.leader_epoch >= 0:
-            self.epochs.assign(batch.leader_epoch, batch.base_offset)
-        segment.note_ended(producers, producers.replay(batch))
-        self.log_end_offset = last_offset + 1
+        for batch in batches:
+            last_offset = batch.base_offset + batch.last_offset_delta
+            segment.note(batch.size, last_offset, batch.max_timestamp)
+            if batch.leader_epoch != epoch and batch.leader_epoch >= 0:
+                self.epochs.assign(batch.leader_epoch, batch.base_offset)
+                epoch = self.epochs.latest
+            if (completed := producers.replay(batch)) is not None:
+                segment.note_ended(producers, completed)
+            self.log_end_offset = last_offset + 1
 
     def roll(self, now_ms: int, base_offset: int | None = None) -> None:
         """Begin a new segment at the end offset.

@@ -180,6 +180,18 @@ class ProducerStates:
                 f" {0 if verification.bumps_epoch else verification.lowest_sequence} begins the transaction",
             )
 
+    def may_follow(self, last: RecordBatch, batch: RecordBatch) -> bool:
+        """Whether `batch` is sure to pass `check` as a new batch, once `last` has passed it and is replayed."""
+        producer_id = batch.producer_id
+        if producer_id != last.producer_id:
+            return False
+        return producer_id < 0 or (
+            batch.producer_epoch == last.producer_epoch
+            and batch.base_sequence == next_sequence(last)
+            and batch.is_transactional == last.is_transactional
+            and (batch.is_transactional or self.verifications.get(producer_id) is None)
+        )
+
     def leaves_gap(self, batch: RecordBatch) -> bool:
         """Whether the log lacks the batch that its producer sent before this one."""
         state = self._producers.get(batch.producer_id)
@@ -221,7 +233,7 @@ class ProducerStates:
         Batches without a producer id only move the end.
         """
         completed = None
-        if batch.has_producer_id:
+        if batch.producer_id >= 0:
             state = self._producers.get(batch.producer_id)
             if state is None:
                 state = self._producers[batch.producer_id] = ProducerState(batch.producer_id)
@@ -231,7 +243,7 @@ class ProducerStates:
                 self._replay_data(state, batch)
             if batch.is_transactional:
                 self.verifications.drop(batch.producer_id)
-        self.end_offset = batch.next_offset
+        self.end_offset = batch.base_offset + batch.last_offset_delta + 1
         return completed
 
     def _replay_data(self, state: ProducerState, batch: RecordBatch) -> None:

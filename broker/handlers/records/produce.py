@@ -3,8 +3,9 @@
 v7: zstd. v8: `record_errors` and messages. v10: the answer names the new leader (KIP-951). v12: transactions as of
 KIP-890. v13: topics by id.
 
-Every batch is appended before the next request is read from the connection, so a producer's batches keep their order.
-Only the answer waits. If a batch is refused with a retriable error, the producer's following batches are refused too
+The batches that one read brought are written together (`broker/produce/joint_write.py`). They are in the log before the
+connection reads again or handles another API, so a producer's batches keep their order. Only the answer waits.
+If a batch is refused with a retriable error, the producer's following batches are refused too
 (`broker/partitions/refused_batches.py`).
 
 The first batches of a transaction in a partition wait until its coordinator knows the partition
@@ -25,6 +26,7 @@ from barnabas.broker.partitions.partition import ACKS_ALL
 from barnabas.broker.partitions.refused_batches import RefusedBatches
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.produce.delayed_produce import PendingProduce
+from barnabas.broker.produce.joint_write import JointWrite
 from barnabas.broker.transactions.verification import Operation, as_produce_error
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -32,12 +34,10 @@ from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.records.batch import PRODUCER_OFFSET, RecordBatch, looks_transactional
 from barnabas.server.logging import get_logger
 from barnabas.server.requests.dispatch import Handler, Request
-from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.log.validator import RejectedRecords, only_batch, validate_batch
 
 if TYPE_CHECKING:
     from barnabas.broker.fetch.fetch_session import PartitionKey, TopicKey
-    from barnabas.broker.partitions.leader import LeaderRole
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.produce.schema_validation import SchemaChecks
     from barnabas.broker.replicas.replica_manager import ReplicaManager
@@ -46,6 +46,8 @@ if TYPE_CHECKING:
 log = get_logger("barnabas.broker.handlers.produce")
 
 Answer = ProduceResponse.PartitionProduceResponse
+TopicAnswer = ProduceResponse.TopicProduceResponse
+TopicData = ProduceRequest.TopicProduceData
 Appended = list[tuple["Partition", int, Answer]]
 """The partition, the offset after the batch, and the answer."""
 
@@ -69,7 +71,10 @@ class _Parts:
         self.response: Final = response
         self.appended: Final[Appended] = []
         self.open = 1
-        """One for the request itself, and one for each part that is being verified."""
+        """One for the request itself, and one for each part that is being verified or is not written yet."""
+
+
+_Origin = tuple[_Parts, "PartitionKey", Answer]
 
 
 def make_handler(parts: BrokerParts) -> Handler:
@@ -92,28 +97,39 @@ class ProduceHandler:
         self._verification: Final = verification
         self._schemas: Final = schemas
         self._refused: Final = RefusedBatches()
+        self._unwritten: Final[dict[Partition, JointWrite[_Origin]]] = {}
 
     def handle(self, request: Request[ProduceRequest]) -> None:
         """Append the batches of the request. The reply may come later."""
-        body, version = request.body, request.version
+        body, version = request.body, request.header.api_version
         response = ProduceResponse()
-        refusal = _refusal(body)
+        refusal, topics = _refusal(body), body.topic_data
+        if len(topics) != 1 or len(topics[0].partition_data) != 1:
+            topics = _without_repeats(topics, version)
         if refusal:
-            _refuse_all(body, version, response, refusal)
+            _refuse_all(topics, response, refusal)
             self._reply(request, response)
             return
         for unknown in request.unknown_topics:
             for data in unknown.partition_data:
                 self._expect_again((unknown.topic_id, data.index), data.records, ErrorCode.UNKNOWN_TOPIC_ID)
         parts = _Parts(request, response)
-        for topic, key, batches in _by_topic(body, version):
-            answers = ProduceResponse.TopicProduceResponse(name=topic.name, topic_id=topic.topic_id)
-            response.responses.append(answers)
-            for index, records in batches.items():
-                answer = Answer(index=index, base_offset=-1)
-                answers.partition_responses.append(answer)
+        for topic in topics:
+            answers: list[Answer] = []
+            response.responses.append(
+                TopicAnswer(name=topic.name, topic_id=topic.topic_id, partition_responses=answers)
+            )
+            key = topic.topic_id if version >= _FIRST_VERSION_BY_ID else topic.name
+            for data in topic.partition_data:
+                answer = Answer(index=data.index, base_offset=-1)
+                answers.append(answer)
+                records, data.records = data.records, None  # so that the frame can be freed while the answer waits
                 self._append(parts, key, records, answer)
-        self._one_is_through(parts)
+        parts.open -= 1
+        if parts.open:
+            request.connection.defer(self._write_all)
+        else:
+            self._reply_when_acknowledged(parts)
 
     def _append(
         self,
@@ -124,8 +140,8 @@ class ProduceHandler:
         *,
         is_valid: bool = False,
     ) -> None:
-        """Append one partition's batch, have it verified first, or put the error into its answer. `is_valid`: it has
-        already passed the schema checks.
+        """Add one partition's batch to the next write, have it verified first, or put the error into its answer.
+        `is_valid`: it has already passed the schema checks.
         """
         manager, request = self._manager, parts.request
         acks = request.body.acks
@@ -135,7 +151,7 @@ class ProduceHandler:
             partition = self._find(topic, answer.index)
             if records is None:
                 raise WireError(ErrorCode.INVALID_REQUEST, "A partition without records")
-            batch = only_batch(records, version=request.version)
+            batch = only_batch(records, version=request.header.api_version)
             if acks not in _LEGAL_ACKS:
                 raise WireError(ErrorCode.INVALID_REQUIRED_ACKS)
             if partition is None:
@@ -143,12 +159,18 @@ class ProduceHandler:
             if partition.topic in INTERNAL_TOPICS and request.header.client_id != _ADMIN_CLIENT_ID:
                 raise WireError(ErrorCode.INVALID_TOPIC_EXCEPTION)
             started = partition
-            role = partition.check_append(acks)
+            partition.check_append(acks)
             now_ms = manager.wall_clock_ms()
             if not is_valid:
                 batch = validate_batch(batch, config=partition.rules, now_ms=now_ms)
                 if partition.rules.schemas and self._waits_for_schemas(parts, place, partition, batch, answer):
                     return
+            joint = self._unwritten.get(partition)
+            if joint is not None:
+                if joint.join(batch, (parts, place, answer)):
+                    parts.open += 1
+                    return
+                self._write_all()
             if self._refused.precede(place, batch) and partition.log.producers.leaves_gap(batch):
                 self._refused.add_behind(place, batch)
                 _refuse(answer, _BEHIND, None)
@@ -159,30 +181,50 @@ class ProduceHandler:
                     self._verify(parts, place, partition, batch, answer)
                     return
                 started = partition
-            self._write(parts, partition, role, batch, answer, now_ms)
+            self._begin_write(parts, place, partition, batch, answer)
         except WireError as error:
+            self._write_all()  # refusals are remembered in the order of their batches
             _refuse(answer, error, started)
             self._expect_again(place, records, error.code)
-        except StorageError as error:
-            manager.storage_failed(error)
-            answer.error_code = ErrorCode.KAFKA_STORAGE_ERROR
 
-    def _write(
-        self, parts: _Parts, partition: Partition, role: LeaderRole, batch: RecordBatch, answer: Answer, now_ms: int
+    def _begin_write(
+        self, parts: _Parts, place: PartitionKey, partition: Partition, batch: RecordBatch, answer: Answer
     ) -> None:
-        manager = self._manager
-        manager.disk_space.check(partition.log.disk, batch.size, by_client=True)
-        result = partition.append(role, batch, manager.clock(), now_ms)
-        answer.base_offset = result.first_offset
-        answer.log_append_time_ms = result.log_append_time_ms
-        answer.log_start_offset = partition.log.log_start_offset
-        parts.appended.append((partition, result.last_offset + 1, answer))
-        if not result.duplicate:
-            counts = partition.statistics
-            counts.produces += 1
-            counts.bytes_in += result.size
-            counts.records_in += batch.records_count
-            manager.flusher.appended(partition, now_ms)
+        """Make the batch the first of the partition's next write, unless the log has it already."""
+        original = partition.log.check_as_leader(batch)
+        if original is None:
+            self._unwritten[partition] = JointWrite(partition, batch, (parts, place, answer))
+            parts.open += 1
+        else:
+            answer.base_offset = original.first_offset
+            answer.log_append_time_ms = original.log_append_time_ms
+            answer.log_start_offset = partition.log.log_start_offset
+            parts.appended.append((partition, original.last_offset + 1, answer))
+
+    def _write_all(self) -> None:
+        """Write the batches that wait, and go on with their requests."""
+        unwritten = self._unwritten
+        while unwritten:
+            joint = unwritten.pop(next(iter(unwritten)))
+            joint.write(self._manager)
+            self._answer(joint)
+
+    def _answer(self, joint: JointWrite[_Origin]) -> None:
+        partition, error, batches = joint.partition, joint.error, joint.batches
+        for number, (parts, place, answer) in enumerate(joint.origins):
+            batch = batches[number]
+            if error is None or number < joint.written:
+                answer.base_offset = offset = batch.base_offset
+                if batch.log_append_time:
+                    answer.log_append_time_ms = batch.max_timestamp
+                answer.log_start_offset = partition.log.log_start_offset
+                parts.appended.append((partition, offset + batch.records_count, answer))
+            else:
+                _refuse(answer, error, partition)
+                self._expect_again(place, batch.view, error.code)
+            parts.open -= 1
+            if not parts.open:
+                self._reply_when_acknowledged(parts)
 
     def _expect_again(self, place: PartitionKey, records: memoryview | None, error: ErrorCode) -> None:
         """If the error is retriable, the producer will send the refused batch again."""
@@ -230,19 +272,18 @@ class ProduceHandler:
         """Write the batch once its transaction's coordinator knows the partition."""
         request = parts.request
         parts.open += 1
+        self._write_all()  # the coordinator may be on this broker, and may write markers at once
 
         def verified(error: ErrorCode) -> None:
+            self._write_all()
             try:
                 if error:
                     raise as_produce_error(error, operation_of(request.version))
-                role = partition.check_append(request.body.acks)
-                self._write(parts, partition, role, batch, answer, self._manager.wall_clock_ms())
+                partition.check_append(request.body.acks)
+                self._begin_write(parts, place, partition, batch, answer)
             except WireError as refusal:
                 _refuse(answer, refusal, None if error else partition)
                 self._expect_again(place, batch.view, refusal.code)
-            except StorageError as failure:
-                self._manager.storage_failed(failure)
-                answer.error_code = ErrorCode.KAFKA_STORAGE_ERROR
             self._one_is_through(parts)
 
         assert self._verification is not None
@@ -257,9 +298,11 @@ class ProduceHandler:
         )
 
     def _one_is_through(self, parts: _Parts) -> None:
+        """A part has waited for a check. If it has passed, it is written at once."""
+        self._write_all()
         parts.open -= 1
         if not parts.open:
-            self._reply_when_acknowledged(parts.request, parts.response, parts.appended)
+            self._reply_when_acknowledged(parts)
 
     # Answering
 
@@ -274,13 +317,12 @@ class ProduceHandler:
                 raise
             return None
 
-    def _reply_when_acknowledged(
-        self, request: Request[ProduceRequest], response: ProduceResponse, appended: Appended
-    ) -> None:
+    def _reply_when_acknowledged(self, parts: _Parts) -> None:
+        request, response = parts.request, parts.response
         acks = request.body.acks
         waiting: Appended = []
         if acks:
-            for partition, offset, answer in appended:
+            for partition, offset, answer in parts.appended:
                 if not partition.acknowledges(offset, acks):
                     waiting.append((partition, offset, answer))
                 elif acks == ACKS_ALL:
@@ -289,12 +331,12 @@ class ProduceHandler:
             self._reply(request, response)
             return
         pending = PendingProduce(partial(self._reply, request, response))
-        parts = [(partition, pending.await_offset(offset, answer)) for partition, offset, answer in waiting]
-        for partition, part in parts:
+        awaited = [(partition, pending.await_offset(offset, answer)) for partition, offset, answer in waiting]
+        for partition, part in awaited:
             partition.await_acknowledgement(part, acks)
         if not pending.done:
             # The wait after a partition's first record must not end in a timeout, or the producer would send it again.
-            shortest = 2 * LONGEST_HOLD if any(partition.holds_acknowledgements for partition, _ in parts) else 0
+            shortest = 2 * LONGEST_HOLD if any(partition.holds_acknowledgements for partition, _ in awaited) else 0
             self._manager.wait_for_acknowledgement(pending, max(request.body.timeout_ms / 1000, shortest))
 
     def _reply(self, request: Request[ProduceRequest], response: ProduceResponse) -> None:
@@ -313,7 +355,7 @@ class ProduceHandler:
             else:
                 request.reply(None)
             return
-        if request.version >= _FIRST_VERSION_WITH_LEADERS:
+        if request.header.api_version >= _FIRST_VERSION_WITH_LEADERS:
             self._name_leaders(request, response)
         request.reply(response)
 
@@ -361,29 +403,26 @@ _WITHOUT_LOG_START: Final = frozenset(
 )
 
 
-def _by_topic(
-    body: ProduceRequest, version: int
-) -> list[tuple[ProduceRequest.TopicProduceData, TopicKey, dict[int, memoryview | None]]]:
-    """The batches of each topic by partition. If a partition is named twice, the last one counts, as in Kafka.
-
-    They are removed from the request, so that its frame can be freed while the answer waits.
-    """
-    topics: dict[TopicKey, tuple[ProduceRequest.TopicProduceData, TopicKey, dict[int, memoryview | None]]] = {}
-    for topic in body.topic_data:
-        key: TopicKey = topic.topic_id if version >= _FIRST_VERSION_BY_ID else topic.name
-        batches = topics.setdefault(key, (topic, key, {}))[2]
-        for data in topic.partition_data:
-            batches[data.index] = data.records
-            data.records = None
-    return list(topics.values())
+def _without_repeats(topics: list[TopicData], version: int) -> list[TopicData]:
+    """One entry for each topic and partition. If a partition is named twice, the last one counts, as in Kafka."""
+    first: dict[TopicKey, TopicData] = {}
+    for topic in topics:
+        kept = first.setdefault(topic.topic_id if version >= _FIRST_VERSION_BY_ID else topic.name, topic)
+        if kept is not topic:
+            kept.partition_data += topic.partition_data
+            topic.partition_data = []
+    for topic in first.values():
+        topic.partition_data = list({data.index: data for data in topic.partition_data}.values())
+    return list(first.values())
 
 
-def _refuse_all(body: ProduceRequest, version: int, response: ProduceResponse, error: ErrorCode) -> None:
-    for topic, _, batches in _by_topic(body, version):
-        answers = [Answer(index=index, error_code=error, error_message=error.text, base_offset=-1) for index in batches]
-        response.responses.append(
-            ProduceResponse.TopicProduceResponse(name=topic.name, topic_id=topic.topic_id, partition_responses=answers)
-        )
+def _refuse_all(topics: list[TopicData], response: ProduceResponse, error: ErrorCode) -> None:
+    for topic in topics:
+        answers = [
+            Answer(index=data.index, error_code=error, error_message=error.text, base_offset=-1)
+            for data in topic.partition_data
+        ]
+        response.responses.append(TopicAnswer(name=topic.name, topic_id=topic.topic_id, partition_responses=answers))
 
 
 def operation_of(version: int) -> Operation:

@@ -114,17 +114,16 @@ class UncleanElections:
         if not self.losses.topics:
             yield
             return
-        original, losses = PartitionLog.append_as_leader, self.losses
+        original, losses = PartitionLog.append_checked, self.losses
 
-        def append(log: Any, batch: Any, leader_epoch: int, *args: Any, **kwargs: Any) -> Any:
-            result = original(log, batch, leader_epoch, *args, **kwargs)
-            if log.topic in losses.topics and not result.duplicate:
+        def append(log: Any, batches: Any, leader_epoch: int, now_ms: int) -> None:
+            original(log, batches, leader_epoch, now_ms)
+            for batch in batches if log.topic in losses.topics else ():
                 for record in batch.records():
                     value = bytes(record.value or b"").decode()
                     losses.wrote((log.topic, log.partition), value, record.offset, leader_epoch)
-            return result
 
-        with mock.patch.object(PartitionLog, "append_as_leader", append):
+        with mock.patch.object(PartitionLog, "append_checked", append):
             yield
 
     # Availability

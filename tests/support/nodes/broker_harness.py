@@ -5,7 +5,8 @@ Time is set by hand, and work in threads is done on the spot.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -143,6 +144,28 @@ class FakeSchemas:
         return self.schemas[id][0]
 
 
+class FakeConnection:
+    """A deferred step is done at once, or at the end of `one_read`."""
+
+    def __init__(self) -> None:
+        self.listener = "PLAINTEXT"
+        self._steps: list[Callable[[], None]] | None = None
+
+    def defer(self, step: Callable[[], None]) -> None:
+        if self._steps is None:
+            step()
+        else:
+            self._steps.append(step)
+
+    @contextmanager
+    def one_read(self) -> Iterator[None]:
+        self._steps = steps = []
+        yield
+        self._steps = None
+        for step in steps:
+            step()
+
+
 class FakeRequest:
     """A request whose reply is kept. The body goes through the codec, as a frame of its version would."""
 
@@ -151,7 +174,7 @@ class FakeRequest:
         self.body: Any = codec.decode(type(message), version, data)[0]
         self.version = version
         self.header = SimpleNamespace(client_id=client_id, api_version=version)
-        self.connection = connection or SimpleNamespace(listener="PLAINTEXT")
+        self.connection = connection or FakeConnection()
         self.subject = None
         self.unknown_topics = ()
         self.replies: list[Any] = []

@@ -125,11 +125,11 @@ def test_large_frame_passes_through_its_own_buffer() -> None:
 async def test_receive_reads_small_frames_together_and_a_large_one_into_its_buffer() -> None:
     near, far = memory_pair(capacity=1 << 20)
     reader = FrameReader(1 << 20)
-    far.send_nowait([framed(b"small", b"x" * 100_000)])
+    far.send_nowait([framed(b"small", b"x" * 300_000)])
     assert reader.receive_nowait(near)
     assert frames(reader) == [b"small"]
     assert reader.receive_nowait(near)
-    assert frames(reader) == [b"small", b"x" * 100_000]
+    assert frames(reader) == [b"small", b"x" * 300_000]
     with pytest.raises(BlockingIOError):
         reader.receive_nowait(near)
     far.close()

@@ -341,7 +341,7 @@ def test_a_disk_that_fails_takes_its_partitions_offline(broker: BrokerHarness, m
     def fail(*_: object, **__: object) -> None:
         raise StorageError(broker.logs.directories[0].path, "t-0/0.log", OSError(28, "No space left on device"))
 
-    monkeypatch.setattr(type(partition.log), "append_as_leader", fail)
+    monkeypatch.setattr(type(partition.log), "append_checked", fail)
     assert produced(broker.produce(("t", 0, batch(b"b")))).error_code == ErrorCode.KAFKA_STORAGE_ERROR
     assert produced(waiting).error_code == ErrorCode.KAFKA_STORAGE_ERROR
     assert produced(broker.produce(("t", 0, batch(b"c")))).error_code == ErrorCode.KAFKA_STORAGE_ERROR

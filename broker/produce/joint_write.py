@@ -1,0 +1,73 @@
+"""The batches of one producer for one partition that arrived with one read, and go into the log with one write.
+
+Only the first batch is checked against the producer's state in the log. Each further one must directly follow the
+batch before it. Any other batch has to wait until these are written, because its checks need the state after them.
+
+Until the write, the log and the partition know nothing of the batches. So no fetch and no answer can see them early,
+and a failed write leaves nothing to undo.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, Generic, TypeVar
+
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.storage.disk.disk import StorageError
+
+if TYPE_CHECKING:
+    from barnabas.broker.partitions.partition import Partition
+    from barnabas.broker.replicas.replica_manager import ReplicaManager
+    from barnabas.protocol.records.batch import RecordBatch
+
+T = TypeVar("T")
+
+
+class JointWrite(Generic[T]):
+    """See the module's text. Each batch has an origin, which tells the caller where its answer belongs."""
+
+    __slots__ = ("batches", "error", "origins", "partition", "written")
+
+    def __init__(self, partition: Partition, first: RecordBatch, origin: T) -> None:
+        """`first` has passed `PartitionLog.check_as_leader`."""
+        self.partition: Final = partition
+        self.batches: Final = [first]
+        self.origins: Final = [origin]
+        self.written = 0
+        """The number of batches that are in the log. They are the first ones, and have their offsets."""
+        self.error: WireError | None = None
+        """The reason why the other batches are not."""
+
+    def join(self, batch: RecordBatch, origin: T) -> bool:
+        """Add a validated batch if it directly follows the last one. Returns whether it does."""
+        if not self.partition.log.producers.may_follow(self.batches[-1], batch):
+            return False
+        self.batches.append(batch)
+        self.origins.append(origin)
+        return True
+
+    def write(self, manager: ReplicaManager) -> None:
+        """Append the batches, and set `written` and `error`."""
+        partition, batches, log = self.partition, self.batches, self.partition.log
+        start, now_ms, size = log.log_end_offset, manager.wall_clock_ms(), 0
+        for batch in batches:
+            size += batch.size
+        try:
+            role = partition.check_append(acks=1)  # the write to another partition may have found the disk broken
+            manager.disk_space.check(log.disk, size, by_client=True)
+            partition.append_checked(role, batches, manager.clock(), now_ms)
+            self.written = len(batches)
+        except WireError as error:
+            self.error = error
+        except StorageError as error:
+            manager.storage_failed(error)
+            self.error = WireError(ErrorCode.KAFKA_STORAGE_ERROR)
+            # Batches that span two segments are written one by one, so the first ones may be in the log.
+            self.written = sum(batch.base_offset < log.log_end_offset for batch in batches)
+            size = sum(batch.size for batch in batches[: self.written])
+        if self.written:
+            counts = partition.statistics
+            counts.produces += self.written
+            counts.bytes_in += size
+            counts.records_in += batches[self.written - 1].next_offset - start
+            if not partition.error:
+                manager.flusher.appended(partition, now_ms)

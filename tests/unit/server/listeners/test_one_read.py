@@ -1,0 +1,108 @@
+"""The requests that one read brought are one piece of work."""
+
+from __future__ import annotations
+
+import pytest
+from trio.testing import wait_all_tasks_blocked
+
+from barnabas.protocol import framing
+from barnabas.protocol.api_keys import ApiKey
+from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
+from barnabas.protocol.messages.leave_group import LeaveGroupRequest, LeaveGroupResponse
+from barnabas.server.requests.connection import Connection
+
+HEARTBEAT = HeartbeatRequest(group_id="group", member_id="member")
+
+
+def encoded(*messages, client_id="test"):
+    frames = (framing.encode_request(number, client_id, each, 4) for number, each in enumerate(messages))
+    return b"".join(part for frame in frames for part in frame)
+
+
+async def answered(client, count):
+    return [(await client.receive_response(ApiKey.HEARTBEAT, 4))[0] for _ in range(count)]
+
+
+@pytest.fixture
+def sends(monkeypatch):
+    """One entry for each time that a connection sends."""
+    calls, original = [], Connection._send
+    monkeypatch.setattr(Connection, "_send", lambda self: (calls.append(self), original(self)))
+    return calls
+
+
+async def test_the_replies_leave_with_one_send(harness, sends):
+    harness.table.register(ApiKey.HEARTBEAT, lambda request: request.reply(HeartbeatResponse()))
+    await harness.start()
+    client = await harness.connect()
+    await client.send(encoded(*[HEARTBEAT] * 20))
+    assert await answered(client, 20) == list(range(20))
+    assert len(sends) == 1
+
+
+async def test_the_replies_for_another_connection_leave_with_one_send(harness, sends):
+    held = []
+
+    def release(request):
+        for each in held:
+            each.reply(HeartbeatResponse())
+
+    harness.table.register(ApiKey.HEARTBEAT, held.append)
+    harness.table.register(ApiKey.LEAVE_GROUP, release)
+    await harness.start()
+    client, other = await harness.connect(), await harness.connect()
+    await client.send(encoded(*[HEARTBEAT] * 20))
+    await wait_all_tasks_blocked()
+    await other.send(encoded(LeaveGroupRequest()))
+    assert await answered(client, 20) == list(range(20))
+    assert len(sends) == 1
+
+
+async def test_a_deferred_step_is_done_before_another_api_and_at_the_end(harness):
+    events = []
+
+    def heartbeat(request):
+        events.append("heartbeat")
+        request.connection.defer(lambda: events.append("step"))
+
+    def leave(request):
+        events.append("leave")
+        request.reply(LeaveGroupResponse())
+
+    harness.table.register(ApiKey.HEARTBEAT, heartbeat)
+    harness.table.register(ApiKey.LEAVE_GROUP, leave)
+    await harness.start()
+    client = await harness.connect()
+    await client.send(encoded(HEARTBEAT, HEARTBEAT, LeaveGroupRequest(), HEARTBEAT))
+    await wait_all_tasks_blocked()
+    assert events == ["heartbeat", "heartbeat", "step", "leave", "heartbeat", "step"]
+
+
+async def test_requests_before_a_malformed_one_are_finished_and_answered(harness):
+    def heartbeat(request):
+        request.connection.defer(lambda: request.reply(HeartbeatResponse()))
+
+    harness.table.register(ApiKey.HEARTBEAT, heartbeat)
+    await harness.start()
+    client = await harness.connect()
+    await client.send(encoded(HEARTBEAT) + b"\0\0\0\1x")
+    assert await answered(client, 1) == [0]
+
+
+async def test_replies_from_before_a_handler_closes_the_connection_are_sent(harness):
+    harness.table.register(ApiKey.HEARTBEAT, lambda request: request.reply(HeartbeatResponse()))
+    harness.table.register(ApiKey.LEAVE_GROUP, lambda request: request.close("a test"))
+    await harness.start()
+    client = await harness.connect()
+    await client.send(encoded(HEARTBEAT, LeaveGroupRequest()))
+    assert await answered(client, 1) == [0]
+
+
+async def test_each_request_has_its_own_client_id(harness):
+    held, names = [], ["a", "a", "b", "bc", None, "", "x" * 2000, "x" * 2000, "a"]
+    harness.table.register(ApiKey.HEARTBEAT, held.append)
+    await harness.start()
+    client = await harness.connect()
+    await client.send(b"".join(encoded(HEARTBEAT, client_id=name) for name in names))
+    await wait_all_tasks_blocked()
+    assert [(each.header.client_id, each.body) for each in held] == [(name, HEARTBEAT) for name in names]
