@@ -20,6 +20,7 @@ from barnabas.broker.fetch.fetch_session import FetchSessionCache
 from barnabas.broker.partitions.follower import FollowerRole
 from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.broker.partitions.partition import Partition
+from barnabas.broker.produce.joint_write import JointWrite
 from barnabas.broker.replicas.replica_manager import ReplicaManager
 from barnabas.client.producer.accumulator import Batcher
 from barnabas.client.producer.transactions import ProducerFenced, Transactions
@@ -362,6 +363,7 @@ def _if_there_is_no_room(of_index: bool) -> Look:
 
 PATHS: Final = (
     # Leaders
+    Path("batches that came with one read were written together", JointWrite, "join", _if_it_returns(bool)),
     Path("a leader was deposed while a produce waited", Partition, "_settle_all", _while_a_produce_waits),
     Path("a leader took a replica out of the ISR", LeaderRole, "handle_alter_response", _if_the_change_is_news(False)),
     Path("a leader let a replica into the ISR", LeaderRole, "handle_alter_response", _if_the_change_is_news(True)),

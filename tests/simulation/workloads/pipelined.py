@@ -30,6 +30,8 @@ Answer = ProduceResponse.PartitionProduceResponse
 _UNDER_WAY: Final = 5
 _APART: Final = 0.005
 """Seconds between two requests, on average."""
+_TOGETHER_CHANCE: Final = 0.5
+"""That the requests leave at once, so that the broker may get them with one read."""
 _BACKOFF: Final = 0.1
 _TIMEOUT_MS: Final = 5000
 _NO_TIMEOUT: Final = 0x7FFFFFFF
@@ -90,10 +92,11 @@ class _Pipeline:
         if self._producer is None:
             self._producer = await self._new_producer()
         connection = await self._client.to(await self._client.leader(*self._place))
-        replies = []
+        replies, together = [], rng.random() < _TOGETHER_CHANCE
         for batch in self.waiting:
             replies.append((batch, connection.send(self._request(batch, self._producer), LAST_VERSION_WITH_NAMES)))
-            await trio.sleep(rng.expovariate(1 / _APART))
+            if not together:
+                await trio.sleep(rng.expovariate(1 / _APART))
         before: Answer | None = None
         lost_before = False
         for batch, reply in replies:

@@ -11,7 +11,7 @@ MUTANTS: Final = (
     Mutant(
         "a batch behind a refused one is taken, or called out of order",
         (Patch(RefusedBatches, "precede", nothing),),
-        seed=7,
+        seed=4,
         seconds=1.5,
         is_common=True,
         kinds=("orderly stop", "process crash", "partition"),
