@@ -1,142 +1,136 @@
-"""Runs the benchmarks on Barnabas and, where Java is there, on Apache Kafka, and prints one table.
+"""Compares Barnabas with a warm Apache Kafka, prints the tables, and saves the figures after each step.
 
-python -m bench [--only NAME ...] [--barnabas] [--json FILE] [--seconds N] [--gigabytes N]
-python -m bench --only python-clients     on Barnabas alone; a column a client, and ours in relation to aiokafka
-python -m bench --tls --only produce consume     with all connections encrypted, also those among the nodes
-python -m bench --render FILE     the table of an earlier run, as Markdown
+python -m bench                          everything that the README and the manual show
+python -m bench --only NAME ...          some loads or benchmarks
+python -m bench --against COMMIT         with another commit of Barnabas as a contender
+python -m bench --render FILE            measure nothing: print the tables of an earlier run
+python -m bench --publish FILE           measure nothing: write them into the README and the manual
 """
 
 from __future__ import annotations
 
 import argparse
-import json
+import contextlib
+import signal
 import sys
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
-from bench import benchmarks
-from bench.benchmarks import ALONE, ON_ONE_CLUSTER, ON_REQUEST, OVER_TLS, MemoryRun, more_brokers
-from bench.clusters import Start, barnabas, kafka
-from bench.loads import TooSlow
-from bench.moves import ReassignRun
-from bench.permissions import permissions
-from bench.python_clients import CLIENTS, python_clients
-from bench.ready import Results, ready
-from bench.registry import registry
-from bench.tls import encrypted
+import confluent_kafka
 
-PYTHON_CLIENTS = "python-clients"
-NAMES = ("embedded", *ON_ONE_CLUSTER, *ALONE, *ON_REQUEST)
+from bench.report import pages, tables
+from bench.report.results import Results, this_machine
+from bench.report.tables import CLIENT_TABLE
+from bench.run import Run, Scenario
+from bench.scenarios import coordinators, lifecycle, scale
+from bench.scenarios.moves import ReassignRun
+from bench.scenarios.permissions import permissions
+from bench.scenarios.registry import registry
+from bench.servers import contenders, tls
+from bench.servers.contenders import PURE, ROOT, Contender
+from bench.workloads.catalog import LOADS, Load
+
+DEFAULT = ("start", *LOADS, "kill", CLIENT_TABLE)
+GROUPS = {"latency": ("one-at-a-time", "small-fetches"), "produce": ("100b", "1kb", "1kb-lz4"), "loads": tuple(LOADS)}
+OVER_TLS = ("start", *LOADS, "kill", "idle", "connections", "partitions", "more-brokers", "memory")
+"""All clients of these are librdkafka's, which `--tls` tells how to connect."""
 
 
-def run(name: str, start: Start, results: Results, only: list[str], seconds: float, gigabytes: float) -> None:
-    """Run the chosen benchmarks on one system. If it is too slow for one, the remaining figures of that stay empty."""
-
-    @contextmanager
-    def running(benchmark: str) -> Iterator[None]:
-        print(f"{name}: {benchmark} ...", file=sys.stderr, flush=True)
-        try:
-            yield
-        except TooSlow as error:
-            print(f"{name}: {benchmark} is incomplete: {error}", file=sys.stderr, flush=True)
-
-    shared = [each for each in ON_ONE_CLUSTER if each in only]
-    if shared:
-        with ready(start, results) as system:
-            for each in shared:
-                with running(each):
-                    ON_ONE_CLUSTER[each](system, results)
-    alone: dict[str, Callable[[Start, Results], None]] = {
-        **ALONE,
-        "more-brokers": more_brokers,
-        "memory": MemoryRun(seconds),
+def scenarios(seconds: float = 0.0, gigabytes: float = 0.0) -> dict[str, Scenario]:
+    """The benchmarks that run only if they are named."""
+    return {
+        "embedded": lifecycle.embedded,
+        "idle": lifecycle.idle,
+        "partitions": scale.partitions,
+        "connections": scale.connections,
+        "more-brokers": scale.more_brokers,
+        "memory": scale.MemoryRun(seconds),
+        "groups": coordinators.groups,
+        "transactions": coordinators.transactions,
         "reassign": ReassignRun(gigabytes),
         "permissions": permissions,
         "registry": registry,
     }
-    for each, measure in alone.items():
-        if each in only:
-            with running(each):
-                measure(start, results)
 
 
-def rows(results: dict[str, Results]) -> list[tuple[str, ...]]:
-    """One row a figure, one column a system or client, and the ratio of the first to the second."""
-    both = len(results) > 1
-    found: list[tuple[str, ...]] = [("", *results, *(["ratio"] if both else []))]
-    for name in next(iter(results.values())):
-        values = [system.get(name) for system in results.values()]
-        first, second = values[0], values[1 if both else 0]
-        ratio = f"{first / second:.2f}" if both and first is not None and second else ""
-        figures = ["" if value is None else f"{value:.2f}" for value in values]
-        found.append((name, *figures, *([ratio] if both else [])))
-    return found
+def parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        "python -m bench", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    names = (*DEFAULT, *GROUPS, *scenarios())
+    add = parser.add_argument
+    add("--only", nargs="+", choices=names, default=DEFAULT, metavar="NAME", help=", ".join(names))
+    add("--nodes", type=int, choices=(1, 3), help="run all chosen loads on this many nodes, and on no other cluster")
+    add("--barnabas", action="store_true", help="without Apache Kafka")
+    add("--against", nargs="+", default=[], metavar="COMMIT", help="other commits of Barnabas, as contenders")
+    add("--tls", action="store_true", help="encrypt all connections, also those between nodes")
+    add("--minutes", type=float, default=19.0, help="cut Kafka's warm-ups short, if need be, to end in this time")
+    add("--json", type=Path, default=ROOT / ".barnabas" / "bench.json", metavar="FILE", help="where the figures go")
+    add("--add", action="store_true", help="keep the other figures that the file has")
+    add("--seconds", type=float, default=600.0, help="how long the benchmark `memory` runs")
+    add("--gigabytes", type=float, default=1.5, help="how much the benchmark `reassign` moves")
+    add("--render", type=Path, metavar="FILE", help="print this file's tables")
+    add("--publish", type=Path, metavar="FILE", help="write this file's tables into the README and the manual")
+    options = parser.parse_args()
+    options.only = [name for each in options.only for name in GROUPS.get(each, (each,))]
+    if options.tls and not {*options.only} <= {*OVER_TLS}:
+        parser.error(f"--tls needs --only with some of {', '.join(OVER_TLS)}")
+    return options
 
 
-def table(results: dict[str, Results]) -> str:
-    """For people, in columns."""
-    lines = rows(results)
-    widths = [max(len(line[column]) for line in lines) for column in range(len(lines[0]))]
-    aligned = [[text.ljust(widths[0]), *map(str.rjust, rest, widths[1:])] for text, *rest in lines]
-    return "\n".join("  ".join(line) for line in aligned)
+def chosen_loads(names: list[str], nodes: int | None) -> dict[int, list[Load]]:
+    """By the number of nodes."""
+    loads = [load for name, load in LOADS.items() if name in names]
+    return {nodes: loads} if nodes else {1: loads, 3: [load for load in loads if load.replicated]}
 
 
-def markdown(results: dict[str, Results]) -> str:
-    """For docs/reference/performance.md."""
-    head, *lines = ("| " + " | ".join(line) + " |" for line in rows(results))
-    rule = "|---|" + "---:|" * (head.count("|") - 2)
-    return "\n".join([head, rule, *lines])
+def chosen_contenders(options: argparse.Namespace) -> list[Contender]:
+    """In the order of the tables' columns. Says which ones this machine cannot run."""
+    ours, pure = contenders.barnabas(), contenders.barnabas(PURE, pure=True)
+    found = [ours]
+    if pure.version == ours.version:
+        print("Barnabas runs without its compiled module, so it has only one column", file=sys.stderr)
+    else:
+        found.append(pure)
+    found += map(contenders.barnabas_at, options.against)
+    if not options.barnabas:
+        if (why := contenders.kafka_missing()) is None:
+            found.append(contenders.kafka())
+        else:
+            print(f"without Apache Kafka: {why}", file=sys.stderr)
+    return found if options.tls else [*found, contenders.limit()]
+
+
+def measure(options: argparse.Namespace) -> None:
+    players = chosen_contenders(options)
+    results = Results.read(options.json) if options.add else Results()
+    results.machine = this_machine() + (", with TLS" if options.tls else "")
+    results.versions |= {each.name: each.version for each in players}
+    results.versions["client"] = f"librdkafka {confluent_kafka.libversion()[0]}"
+    run = Run(players, results, options.json, options.minutes * 60)
+    try:
+        with tls.encrypted() if options.tls else contextlib.nullcontext():
+            loads = chosen_loads(options.only, options.nodes)
+            run.measure(options.only, loads, scenarios(options.seconds, options.gigabytes))
+    finally:
+        print(tables.document(results))
+        print(f"the figures are in {options.json}", file=sys.stderr)
+    if results.failures:
+        sys.exit(1)
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m bench")
-    parser.add_argument(
-        "--only", nargs="*", choices=NAMES, default=[name for name in NAMES if name not in ON_REQUEST], metavar="NAME"
-    )
-    parser.add_argument("--barnabas", action="store_true", help="without Apache Kafka")
-    parser.add_argument("--tls", action="store_true", help=f"encrypt all connections; for {', '.join(OVER_TLS)}")
-    parser.add_argument("--json", type=Path, metavar="FILE", help="also write the figures to this file")
-    parser.add_argument("--seconds", type=float, default=600.0, help="how long the benchmark `memory` runs")
-    parser.add_argument("--gigabytes", type=float, default=1.5, help="how much the benchmark `reassign` moves")
-    parser.add_argument("--render", type=Path, metavar="FILE", help="measure nothing: print this file as Markdown")
-    options = parser.parse_args()
+    options = parse()
+    for ending in (signal.SIGTERM, signal.SIGHUP):  # paused nodes would otherwise stay for ever
+        signal.signal(ending, signal.default_int_handler)
     if options.render:
-        print(markdown(json.loads(options.render.read_text(encoding="utf-8"))))
-        return
-    beside_clients = PYTHON_CLIENTS in options.only
-    if beside_clients and len(options.only) > 1:
-        parser.error(f"{PYTHON_CLIENTS} has a table of its own: ask for it alone")
-    if options.tls and not {*options.only} <= {*OVER_TLS}:
-        parser.error(f"--tls needs --only with some of {', '.join(OVER_TLS)}")
-    results: dict[str, Results] = {name: {} for name in (CLIENTS if beside_clients else ["Barnabas"])}
-    try:
-        if beside_clients:
-            python_clients(results)
-        elif options.tls:
-            with encrypted():
-                measure(results, options, beside_kafka=not options.barnabas)
-        else:
-            measure(results, options, beside_kafka=not options.barnabas)
-    finally:  # what was measured before something failed took minutes
-        print(table(results))
-        if options.json:
-            options.json.write_text(json.dumps(results, indent=1) + "\n", encoding="utf-8")
-
-
-def measure(results: dict[str, Results], options: argparse.Namespace, *, beside_kafka: bool) -> None:
-    """Fill in the results by system."""
-    wanted = options.only, options.seconds, options.gigabytes
-    if "embedded" in options.only:
-        benchmarks.embedded(results["Barnabas"])
-    run("Barnabas", barnabas, results["Barnabas"], *wanted)
-    if beside_kafka:
-        from tests.support.kafka.apache_kafka import missing
-
-        if (why := missing()) is not None:
-            print(f"without Apache Kafka: {why}", file=sys.stderr)
-        else:
-            run("Apache Kafka", kafka, results.setdefault("Apache Kafka", {}), *wanted)
+        print(tables.document(Results.read(options.render)))
+    elif options.publish:
+        try:
+            pages.publish(Results.read(options.publish))
+        except pages.Incomplete as error:
+            sys.exit(f"nothing was written: {error}")
+    else:
+        measure(options)
 
 
 if __name__ == "__main__":

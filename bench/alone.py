@@ -74,11 +74,10 @@ def run(cluster: Cluster, load: Load, options: argparse.Namespace) -> None:
         if options.calls:
             first.send_signal(signal.SIGUSR2)
         driver.drop_topic()  # the node handles the signal before it answers this
-    scale, unit = (1, "s") if load.unit == "GB" else (1e6, "µs")
-    costs = " ".join(f"{window.cost * scale:.2f}" for window in windows)
+    costs = " ".join(f"{window.cost * load.cost_scale:.2f}" for window in windows)
     rates = " ".join(f"{window.rate:,.0f}" for window in windows)
     shares = "; by node " + " ".join(f"{each / sum(used):.0%}" for each in used) if len(used) > 1 else ""
-    print(f"{load.name}: {costs} {unit} of server CPU a {load.unit}; {rates} a second{shares}", flush=True)
+    print(f"{load.name}: {costs} {load.cost_unit} of server CPU; {rates} a second{shares}", flush=True)
     if options.sample:
         print_samples(options.sample)
     if options.calls:

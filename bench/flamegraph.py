@@ -1,4 +1,4 @@
-"""Draws where a broker spends its time while one client produces to it: `python -m bench.flamegraph FILE.svg`.
+"""Draws where a broker spends its time under a load: `python -m bench.flamegraph FILE.svg [LOAD]`.
 
 Needs py-spy on the PATH. Only what the event loop runs is drawn, from the handling of a wake-up on; threads that wait
 are left out. Colours are folders.
@@ -10,14 +10,16 @@ import re
 import subprocess
 import sys
 import tempfile
-import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from html import escape
 from pathlib import Path
 
-from bench import loads
-from bench.clusters import barnabas
+from bench.servers.cluster import started
+from bench.servers.contenders import barnabas
+from bench.workloads.catalog import LOADS
+from bench.workloads.driver import SETTINGS, driving
 
 SECONDS = 15
 RATE = 250
@@ -109,20 +111,16 @@ def _colour(name: str) -> str:
     return COLOURS.get("protocol" if place.startswith("<") else place.partition("/")[0], OTHER)
 
 
-def main() -> None:
-    """Record one broker of three under records of 1 KB with acks=all."""
-    with barnabas() as system:
-        loads.produce(system.bootstrap, "warm", size=1024, acks="all", seconds=3)
-        load = threading.Thread(
-            target=loads.produce,
-            args=(system.bootstrap, "recorded"),
-            kwargs={"size": 1024, "acks": "all", "seconds": SECONDS + 3},
-        )
-        load.start()
-        frames = record(system.pids()[1])
-        load.join()
-    Path(sys.argv[1]).write_text(svg(frames, "produce of 1 KB records, acks=all, three replicas"), encoding="utf-8")
+def main(file: str, name: str = "1kb") -> None:
+    """Record one node of three under a load."""
+    load = LOADS[name]
+    with started(barnabas(), 3, SETTINGS) as cluster, driving(cluster, load) as driver, ThreadPoolExecutor() as threads:
+        driver.lead_in(1)
+        frames = threads.submit(record, cluster.processes[1].pid)
+        while not frames.done():
+            driver.window(1)
+    Path(file).write_text(svg(frames.result(), f"{load.title}; acks=all, three replicas"), encoding="utf-8")
 
 
 if __name__ == "__main__":
-    main()
+    main(*sys.argv[1:])

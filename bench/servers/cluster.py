@@ -23,7 +23,7 @@ from confluent_kafka.admin import AdminClient
 
 from barnabas.protocol.types import uuid_text
 from barnabas.testing.ports import claimed
-from bench import tls
+from bench.servers import tls
 from bench.servers.contenders import Contender
 from bench.servers.processes import compiler_cpu_of, cpu_of, rss_of
 

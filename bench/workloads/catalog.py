@@ -20,31 +20,50 @@ class Load:
     small: bool = False
     """Whether its requests are small. Only such loads run on the limit, too."""
     replicated: bool = False
-    """Whether it also runs on three nodes, unless the command line chooses the loads."""
+    """Whether it also runs on three nodes by default."""
     paced: bool = False
     """Whether the client or a timer sets the rate, which then says nothing about the server."""
     bulk: bool = False
     """Whether it writes so much that its topic must be replaced between turns."""
+    partitions: int = clients.PARTITIONS
+    goal: float | None = None
+    """The most CPU that one broker of Barnabas should need, in relation to Kafka's."""
+
+    @property
+    def cost_unit(self) -> str:
+        return "s a GB" if self.unit == "GB" else f"µs a {self.unit}"
+
+    @property
+    def cost_scale(self) -> float:
+        """Turns seconds into `cost_unit`."""
+        return 1.0 if self.unit == "GB" else 1e6
 
 
-def _stream(size: int, window: int, **settings: object) -> Callable[[str], clients.Client]:
+def stream(size: int, window: int, **settings: object) -> Callable[[str], clients.Client]:
+    """A producer at full speed. The settings are librdkafka's, with underscores for dots."""
     dotted = {name.replace("_", "."): value for name, value in settings.items()}
     return partial(clients.Stream, size=size, window=window, settings=dotted)
 
 
 COMPACTION = Load(
-    "compaction", "compaction", "GB", partial(clients.Updates, size=200, keys=50_000, times=8), paced=True
+    "compaction",
+    "compaction, records of 200 B",
+    "GB",
+    partial(clients.Updates, size=200, keys=50_000, times=8),
+    paced=True,
+    goal=1.0,
 )
 _ALL = (
     Load(
         "pipelined",
         "one record a request, pipelined",
         "request",
-        _stream(100, 400, linger_ms=0, batch_num_messages=1),
+        stream(100, 400, linger_ms=0, batch_num_messages=1),
+        goal=0.7,
         small=True,
         replicated=True,
     ),
-    Load("one-at-a-time", "one record at a time", "request", clients.OneAtATime, small=True, replicated=True),
+    Load("one-at-a-time", "one record at a time", "request", clients.OneAtATime, goal=1.0, small=True, replicated=True),
     Load(
         "many-producers",
         "100 producers, 20 records a second each",
@@ -57,7 +76,8 @@ _ALL = (
         "100b",
         "100 B, idempotent, batches of 16 KB",
         "record",
-        _stream(100, 20_000, enable_idempotence=True, linger_ms=5, batch_size=1 << 14),
+        stream(100, 20_000, enable_idempotence=True, linger_ms=5, batch_size=1 << 14),
+        goal=0.6,
         replicated=True,
         bulk=True,
     ),
@@ -65,7 +85,8 @@ _ALL = (
         "1kb",
         "1 KB, batches of 128 KB",
         "record",
-        _stream(1024, 10_000, linger_ms=5, batch_size=1 << 17),
+        stream(1024, 10_000, linger_ms=5, batch_size=1 << 17),
+        goal=0.45,
         replicated=True,
         bulk=True,
     ),
@@ -73,13 +94,14 @@ _ALL = (
         "1kb-lz4",
         "1 KB, lz4",
         "record",
-        _stream(1024, 10_000, linger_ms=5, batch_size=1 << 17, compression_type="lz4"),
+        stream(1024, 10_000, linger_ms=5, batch_size=1 << 17, compression_type="lz4"),
+        goal=0.6,
         bulk=True,
     ),
     Load(
         "small-fetches", "fetches of one record, 8 consumers", "fetch", partial(clients.Tail, consumers=8), small=True
     ),
-    Load("consume", "consume 1 KB", "record", partial(clients.Backlog, size=1024, count=200_000)),
+    Load("consume", "consume 1 KB", "record", partial(clients.Backlog, size=1024, count=200_000), goal=0.7),
     Load("commits", "offset commits, 8 groups", "request", partial(clients.Commits, groups=8), small=True),
     COMPACTION,
 )

@@ -13,7 +13,7 @@ from typing import Any, Protocol
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
-from bench.tls import client
+from bench.servers.tls import client
 from bench.workloads import records
 from bench.workloads.topics import TIMEOUT, TooSlow
 

@@ -19,11 +19,11 @@ from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, C
 
 from bench.servers.cluster import Cluster
 from bench.servers.contenders import LIMIT
-from bench.tls import client
+from bench.servers.tls import client
 from bench.warmup import Window, measure
 from bench.workloads import topics
-from bench.workloads.catalog import COMPACTION, LOADS, Load
-from bench.workloads.clients import PARTITIONS, Client, Work
+from bench.workloads.catalog import COMPACTION, Load
+from bench.workloads.clients import Client, Work
 
 SETTINGS = {
     "auto.create.topics.enable": "false",
@@ -41,13 +41,17 @@ _clients: dict[str, Client] = {}
 """Filled only in the clients' process."""
 
 
-def _run(load: str, bootstrap: str, topic: str, seconds: float) -> Work:
-    if load not in _clients:
-        _clients[load] = LOADS[load].client(bootstrap)
+class ClientFailure(Exception):
+    """A client got an error, so its figures mean nothing."""
+
+
+def _run(load: Load, bootstrap: str, topic: str, seconds: float) -> Work:
+    if load.name not in _clients:
+        _clients[load.name] = load.client(bootstrap)
     try:
-        return _clients[load].run(topic, seconds)
+        return _clients[load.name].run(topic, seconds)
     except KafkaException as error:  # it cannot be pickled
-        raise RuntimeError(f"a client of the load {load} failed: {error}") from error
+        raise ClientFailure(f"a client of the load {load.name} failed: {error}") from error
 
 
 class Driver:
@@ -64,7 +68,7 @@ class Driver:
         if self._topic is None:
             self._topic = f"{self._load.name}.{next(_numbers)}"
             if self.cluster.name != LIMIT:
-                topics.create(self.cluster, self._topic, PARTITIONS)
+                topics.create(self.cluster, self._topic, self._load.partitions)
         self._work(self._topic, seconds)
 
     def window(self, seconds: float) -> Window:
@@ -93,7 +97,7 @@ class Driver:
         self._topic = None
 
     def _work(self, topic: str, seconds: float) -> Work:
-        running = self._process.submit(_run, self._load.name, self.cluster.bootstrap, topic, seconds)
+        running = self._process.submit(_run, self._load, self.cluster.bootstrap, topic, seconds)
         while not wait([running], timeout=1).done:
             self.cluster.check_alive()
         return running.result()

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from bench.servers.cluster import NOTHING, Cluster
-from bench.tls import client
+from bench.servers.tls import client
 
 TIMEOUT = 120.0
 

@@ -2,7 +2,7 @@
 connections of its own.
 
 The parent starts the processes (`Producers`) and gives them orders, a line of JSON each; a process answers each order
-with a line. `python -m bench.workers` is such a process.
+with a line. Run as a module, this file is such a process.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from bench.tls import client
+from bench.servers.tls import client
 
 PROCESSES = 2
 SIZE = 1024
@@ -31,8 +31,9 @@ SAMPLED = 20
 
 @dataclass(frozen=True, slots=True)
 class Load:
-    """All producers together: records a second, and milliseconds from when a record is due until it is acked."""
+    """All producers together: their records, their rate, and the ms from when a record is due until it is acked."""
 
+    count: int
     rate: float
     latencies_ms: list[float]
 
@@ -58,7 +59,7 @@ class Producers:
             _say(process.stdin, {"seconds": seconds, "rate": share})
         answers = [_hear(process.stdout) for process in self._processes]
         latencies = [latency for answer in answers for latency in answer["latencies_ms"]]
-        return Load(sum(answer["rate"] for answer in answers), latencies)
+        return Load(sum(answer["count"] for answer in answers), sum(answer["rate"] for answer in answers), latencies)
 
 
 @contextlib.contextmanager
@@ -74,7 +75,7 @@ def producers(bootstrap: str, topic: str, clients: int) -> Iterator[Producers]:
 
 @contextlib.contextmanager
 def _worker(bootstrap: str, topic: str, clients: int) -> Iterator[subprocess.Popen[str]]:
-    command = [sys.executable, "-m", "bench.workers", bootstrap, topic, str(clients)]
+    command = [sys.executable, "-m", "bench.scenarios.producer_processes", bootstrap, topic, str(clients)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         try:
             yield process
@@ -122,7 +123,7 @@ class _Clients:
         began = time.monotonic()
         sent = self._fast(began + seconds) if rate is None else self._paced(began, began + seconds, rate)
         self._flush()
-        return {"rate": sent / (time.monotonic() - began), "latencies_ms": self._latencies_ms}
+        return {"count": sent, "rate": sent / (time.monotonic() - began), "latencies_ms": self._latencies_ms}
 
     def _fast(self, until: float) -> int:
         sent = 0

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from dataclasses import dataclass
 from statistics import quantiles
@@ -12,10 +13,15 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from barnabas.client.blocking import Admin
 from barnabas.operations.reassignment import throttles
-from bench import loads
-from bench.clusters import Start, System
-from bench.ready import Results, ready
-from bench.steady import Steady
+from bench.report.results import Figures
+from bench.scenarios.paced_producer import PacedProducer
+from bench.scenarios.warm import warm_with_load
+from bench.servers.cluster import Cluster, started
+from bench.servers.contenders import Contender
+from bench.workloads import topics
+from bench.workloads.catalog import LOADS
+from bench.workloads.driver import SETTINGS
+from bench.workloads.topics import TIMEOUT
 
 MOVED: Final = "moved"
 PARTITIONS: Final = 12
@@ -33,29 +39,31 @@ class ReassignRun:
 
     gigabytes: float
 
-    def __call__(self, start: Start, results: Results) -> None:
-        with ready(start, results) as system:
-            loads.create(system.bootstrap, "live")
-            size = fill(system.bootstrap, int(self.gigabytes * 1e9))
-            loads.settle()
-            with Steady(system.bootstrap, "live") as steady:
+    def __call__(self, contender: Contender, figures: Figures) -> None:
+        with started(contender, settings=SETTINGS) as cluster:
+            for load in ("1kb", "one-at-a-time"):
+                warm_with_load(cluster, figures, LOADS[load])
+            topics.create(cluster, "live")
+            size = fill(cluster.bootstrap, int(self.gigabytes * 1e9))
+            os.sync()
+            with PacedProducer(cluster.bootstrap, "live") as steady:
                 time.sleep(IDLE_SECONDS)
                 steady.take()  # the client's first seconds are slower
                 time.sleep(IDLE_SECONDS)
-                note(results, "at rest", steady.take())
-                results["copied without a limit, MB/s"] = size / move(system, 2) / 1e6
-                note(results, "meanwhile", steady.take())
-                loads.settle()
+                note(figures, "at rest", steady.take())
+                figures["copied without a limit, MB/s"] = size / move(cluster, 2) / 1e6
+                note(figures, "meanwhile", steady.take())
+                os.sync()
                 steady.take()
-                results[f"copied with a limit of {LIMIT / 1e6:.0f}, MB/s"] = size / move(system, 1, LIMIT) / 1e6
-                note(results, "with this limit", steady.take())
+                figures[f"copied with a limit of {LIMIT / 1e6:.0f}, MB/s"] = size / move(cluster, 1, LIMIT) / 1e6
+                note(figures, "with this limit", steady.take())
 
 
-def note(results: Results, when: str, times_ms: list[float]) -> None:
+def note(figures: Figures, when: str, times_ms: list[float]) -> None:
     """The median and the 99th percentile."""
     cuts = quantiles(times_ms, n=100)
-    results[f"one record acks=all {when} p50, ms"] = cuts[49]
-    results[f"one record acks=all {when} p99, ms"] = cuts[98]
+    figures[f"one record acks=all {when} p50, ms"] = cuts[49]
+    figures[f"one record acks=all {when} p99, ms"] = cuts[98]
 
 
 def fill(bootstrap: str, size: int) -> int:
@@ -75,15 +83,15 @@ def fill(bootstrap: str, size: int) -> int:
             producer.poll(0.01)
         producer.produce_batch(MOVED, chunk, partition=number % PARTITIONS, on_delivery=delivered)
         producer.poll(0)
-    left = producer.flush(loads.TIMEOUT)
+    left = producer.flush(TIMEOUT)
     assert not left + len(failures), f"{left} records left, failures: {failures[:3]}"
     return size
 
 
-def move(system: System, broker: int, limit: int | None = None) -> float:
+def move(cluster: Cluster, broker: int, limit: int | None = None) -> float:
     """Move all partitions to this broker; the seconds that it takes."""
     target = {(MOVED, index): (broker,) for index in range(PARTITIONS)}
-    with Admin(system.bootstrap) as admin:
+    with Admin(cluster.bootstrap) as admin:
         if limit is not None:
             current = dict.fromkeys(target, (3 - broker,))
             admin.call(lambda admin: throttles.limit(admin, target, current, {}, limit))
@@ -91,7 +99,7 @@ def move(system: System, broker: int, limit: int | None = None) -> float:
         started = admin.call(lambda admin: admin.alter_partition_reassignments(target))
         assert not any(started.values()), started
         while admin.call(lambda admin: admin.list_partition_reassignments()):
-            assert time.monotonic() - began < 10 * loads.TIMEOUT, "partitions still move"
+            assert time.monotonic() - began < 10 * TIMEOUT, "partitions still move"
             time.sleep(LOOK_SECONDS)
         elapsed = time.monotonic() - began
         if limit is not None:

@@ -1,10 +1,11 @@
-"""One client under one load, in a process of its own: `python -m bench.python_client_loads CLIENT ACTION BOOTSTRAP
-TOPIC NUMBER` prints what it measured as JSON.
+"""One client under one load, in a process of its own. It prints what it measured as JSON.
 
-All are set up alike: `acks=all`, idempotent, batches of up to 128 KB, a linger of 5 ms, three partitions in turn; to
-send one record at a time there is no linger. Everything else is each client's default. Reading is measured twice: as
-each client hands out what it has fetched (`batches`, `getmany`, `poll`, `consume`), and record by record. The clock
-starts when the client is connected and has sent or read its first record; the CPU is that of the whole process.
+python -m bench.clients.programs CLIENT ACTION BOOTSTRAP TOPIC NUMBER
+
+All producers are set up alike: `acks=all`, idempotent, batches of up to 128 KB, and a linger of 5 ms (none for one
+record at a time). Every record has a key, which chooses its partition, and two headers. Consumers look at the key, the
+value and the headers of every record. They are measured twice: as each client hands out what it has fetched, and record
+by record. The clock starts when the client has sent or read its first record. The CPU is that of the whole process.
 """
 
 from __future__ import annotations
@@ -15,13 +16,19 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from bench.workloads.records import HEADERS, keyed
+
 PARTITIONS = 3
 LINGER_MS = 5
 BATCH = 1 << 17
 CHUNK = 300
-SECONDS = 4.0
-ONE_SECONDS = 2.0
-WARM = 50
+SECONDS = 0.8
+ONE_SECONDS = 0.5
+
+
+def messages(size: int) -> list[tuple[bytes, bytes]]:
+    """The keys and values that a producer sends again and again."""
+    return keyed(CHUNK, size)
 
 
 class Meter:
@@ -40,7 +47,7 @@ class Meter:
 
 
 class Stopwatch:
-    """How long each of many took, in ms; the first ones do not count."""
+    """How long each of many took, in ms; the first quarter does not count."""
 
     def __init__(self) -> None:
         self._times: list[float] = []
@@ -57,7 +64,7 @@ class Stopwatch:
         self._began = now
 
     def read(self) -> dict[str, Any]:
-        return {"times_ms": self._times[WARM:]}
+        return {"times_ms": self._times[len(self._times) // 4 :]}
 
 
 # -- ours --------------------------------------------------------------------------------------------------------
@@ -69,13 +76,13 @@ def our_produce(bootstrap: str, topic: str, size: int) -> dict[str, Any]:
     from barnabas.client import Producer
 
     async def run() -> dict[str, Any]:
-        value, sent = b"x" * size, 0
+        chunk, sent = messages(size), 0
         async with Producer(bootstrap, linger=LINGER_MS / 1000, batch_size=BATCH) as producer:
-            await producer.send(topic, value)
+            await producer.send(topic, b"first")
             meter = Meter()
             while meter.seconds < SECONDS:
-                for number in range(CHUNK):
-                    receipt = await producer.send_soon(topic, value, partition=number % PARTITIONS)
+                for key, value in chunk:
+                    receipt = await producer.send_soon(topic, value, key=key, headers=HEADERS)
                 sent += CHUNK
             await producer.flush()
             await receipt.wait()
@@ -96,14 +103,14 @@ def our_consume(bootstrap: str, topic: str, total: int, *, each: bool) -> dict[s
             meter, seen, size = Meter(), 1, 0
             if each:
                 async for record in consumer:
-                    size += len(record.value or b"")
+                    size += len(record.key or b"") + len(record.value or b"") + len(record.headers)
                     seen += 1
                     if seen == total:
                         break
             else:
                 async for records in consumer.batches():
                     for record in records:
-                        size += len(record.value or b"")
+                        size += len(record.key or b"") + len(record.value or b"") + len(record.headers)
                     seen += len(records)
                     if seen == total:
                         break
@@ -117,11 +124,13 @@ def our_one_at_a_time(bootstrap: str, topic: str, size: int) -> dict[str, Any]:
 
     from barnabas.client import Producer
 
+    key, value = messages(size)[0]
+
     async def run() -> dict[str, Any]:
-        async with Producer(bootstrap) as producer:
+        async with Producer(bootstrap, linger=0) as producer:
             watch = Stopwatch()
             while watch.goes_on:
-                await producer.send(topic, b"x" * size, partition=0)
+                await producer.send(topic, value, key=key, headers=HEADERS)
                 watch.lap()
         return watch.read()
 
@@ -137,7 +146,7 @@ def aiokafka_produce(bootstrap: str, topic: str, size: int) -> dict[str, Any]:
     from aiokafka import AIOKafkaProducer
 
     async def run() -> dict[str, Any]:
-        value, sent = b"x" * size, 0
+        chunk, sent = messages(size), 0
         producer = AIOKafkaProducer(
             bootstrap_servers=bootstrap,
             acks="all",
@@ -146,11 +155,11 @@ def aiokafka_produce(bootstrap: str, topic: str, size: int) -> dict[str, Any]:
             max_batch_size=BATCH,
         )
         async with producer:
-            await producer.send_and_wait(topic, value)
+            await producer.send_and_wait(topic, b"first")
             meter = Meter()
             while meter.seconds < SECONDS:
-                for number in range(CHUNK):
-                    receipt = await producer.send(topic, value, partition=number % PARTITIONS)
+                for key, value in chunk:
+                    receipt = await producer.send(topic, value, key=key, headers=HEADERS)
                 sent += CHUNK
             await producer.flush()
             await receipt
@@ -172,7 +181,7 @@ def aiokafka_consume(bootstrap: str, topic: str, total: int, *, each: bool) -> d
             meter, seen, size = Meter(), 1, 0
             if each:
                 async for record in consumer:
-                    size += len(record.value or b"")
+                    size += len(record.key or b"") + len(record.value or b"") + len(record.headers)
                     seen += 1
                     if seen == total:
                         break
@@ -180,7 +189,7 @@ def aiokafka_consume(bootstrap: str, topic: str, total: int, *, each: bool) -> d
                 while seen < total:
                     for records in (await consumer.getmany(timeout_ms=500)).values():
                         for record in records:
-                            size += len(record.value or b"")
+                            size += len(record.key or b"") + len(record.value or b"") + len(record.headers)
                         seen += len(records)
             return meter.read(seen)
 
@@ -192,11 +201,13 @@ def aiokafka_one_at_a_time(bootstrap: str, topic: str, size: int) -> dict[str, A
 
     from aiokafka import AIOKafkaProducer
 
+    key, value = messages(size)[0]
+
     async def run() -> dict[str, Any]:
         async with AIOKafkaProducer(bootstrap_servers=bootstrap, acks="all", enable_idempotence=True) as producer:
             watch = Stopwatch()
             while watch.goes_on:
-                await producer.send_and_wait(topic, b"x" * size, partition=0)
+                await producer.send_and_wait(topic, value, key=key, headers=HEADERS)
                 watch.lap()
         return watch.read()
 
@@ -215,13 +226,13 @@ def _kafka_python_producer(bootstrap: str, linger_ms: int) -> Any:
 
 
 def kafka_python_produce(bootstrap: str, topic: str, size: int) -> dict[str, Any]:
-    value, sent = b"x" * size, 0
+    chunk, sent = messages(size), 0
     producer = _kafka_python_producer(bootstrap, LINGER_MS)
-    producer.send(topic, value).get(60)
+    producer.send(topic, b"first").get(60)
     meter = Meter()
     while meter.seconds < SECONDS:
-        for number in range(CHUNK):
-            receipt = producer.send(topic, value, partition=number % PARTITIONS)
+        for key, value in chunk:
+            receipt = producer.send(topic, value, key=key, headers=HEADERS)
         sent += CHUNK
     producer.flush()
     receipt.get(60)
@@ -239,7 +250,7 @@ def kafka_python_consume(bootstrap: str, topic: str, total: int, *, each: bool) 
     meter, seen, size = Meter(), 1, 0
     if each:
         for record in consumer:
-            size += len(record.value or b"")
+            size += len(record.key or b"") + len(record.value or b"") + len(record.headers)
             seen += 1
             if seen == total:
                 break
@@ -247,7 +258,7 @@ def kafka_python_consume(bootstrap: str, topic: str, total: int, *, each: bool) 
         while seen < total:
             for records in consumer.poll(timeout_ms=500).values():
                 for record in records:
-                    size += len(record.value or b"")
+                    size += len(record.key or b"") + len(record.value or b"") + len(record.headers)
                 seen += len(records)
     found = meter.read(seen)
     consumer.close()
@@ -255,10 +266,11 @@ def kafka_python_consume(bootstrap: str, topic: str, total: int, *, each: bool) 
 
 
 def kafka_python_one_at_a_time(bootstrap: str, topic: str, size: int) -> dict[str, Any]:
+    key, value = messages(size)[0]
     producer = _kafka_python_producer(bootstrap, 0)
     watch = Stopwatch()
     while watch.goes_on:
-        producer.send(topic, b"x" * size, partition=0).get(60)
+        producer.send(topic, value, key=key, headers=HEADERS).get(60)
         watch.lap()
     producer.close()
     return watch.read()
@@ -281,16 +293,16 @@ def _confluent_producer(bootstrap: str, linger_ms: int) -> Any:
 
 
 def confluent_produce(bootstrap: str, topic: str, size: int) -> dict[str, Any]:
-    value, sent = b"x" * size, 0
+    chunk, sent = messages(size), 0
     producer = _confluent_producer(bootstrap, LINGER_MS)
-    producer.produce(topic, value)
+    producer.produce(topic, b"first")
     _flush(producer)
     meter = Meter()
     while meter.seconds < SECONDS:
-        for number in range(CHUNK):
+        for key, value in chunk:
             while True:
                 try:
-                    producer.produce(topic, value, partition=number % PARTITIONS)
+                    producer.produce(topic, value, key=key, headers=HEADERS)
                     break
                 except BufferError:
                     producer.poll(0.005)
@@ -304,7 +316,8 @@ def confluent_consume(bootstrap: str, topic: str, total: int, *, each: bool) -> 
     from confluent_kafka import Consumer, TopicPartition
 
     settings: dict[str, Any] = {"bootstrap.servers": bootstrap, "group.id": "bench", "enable.auto.commit": False}
-    consumer = Consumer(settings)
+    # By default it would rest for a second whenever its queue is full.
+    consumer = Consumer({**settings, "fetch.queue.backoff.ms": 10})
     consumer.assign([TopicPartition(topic, number, 0) for number in range(PARTITIONS)])
     seen, size = len(consumer.consume(1, timeout=60)), 0
     meter = Meter()
@@ -313,10 +326,10 @@ def confluent_consume(bootstrap: str, topic: str, total: int, *, each: bool) -> 
             message = consumer.poll(0.5)
             messages = [message] if message is not None else []
         else:
-            messages = consumer.consume(10_000, timeout=0.5)
+            messages = consumer.consume(min(1000, total - seen), timeout=0.5)
         for message in messages:
             if message.error() is None:
-                size += len(message.value() or b"")
+                size += len(message.key() or b"") + len(message.value() or b"") + len(message.headers() or ())
                 seen += 1
     found = meter.read(seen)
     consumer.close()
@@ -324,10 +337,11 @@ def confluent_consume(bootstrap: str, topic: str, total: int, *, each: bool) -> 
 
 
 def confluent_one_at_a_time(bootstrap: str, topic: str, size: int) -> dict[str, Any]:
+    key, value = messages(size)[0]
     producer = _confluent_producer(bootstrap, 0)
     watch = Stopwatch()
     while watch.goes_on:
-        producer.produce(topic, b"x" * size, partition=0)
+        producer.produce(topic, value, key=key, headers=HEADERS)
         _flush(producer)
         watch.lap()
     return watch.read()

@@ -17,13 +17,13 @@ RECORDS_A_SECOND = 200
 RECORD = b"x" * 1000
 
 
-class Steady:
+class PacedProducer:
     """Produces to partition 0 of a topic with acks=all until the block ends, and times each record."""
 
     def __init__(self, bootstrap: str, topic: str) -> None:
-        self._command = [sys.executable, "-m", "bench.steady", bootstrap, topic]
+        self._command = [sys.executable, "-m", "bench.scenarios.paced_producer", bootstrap, topic]
 
-    def __enter__(self) -> Steady:
+    def __enter__(self) -> PacedProducer:
         self._process = subprocess.Popen(self._command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.take()
         return self

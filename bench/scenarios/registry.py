@@ -18,9 +18,11 @@ from barnabas.cli.lean import registry_command
 from barnabas.client import blocking
 from barnabas.registry.records import Record, Schema, SchemaVersion, encode
 from barnabas.registry.subjects import DEFAULT_CONTEXT, Subject
-from bench import loads
-from bench.clusters import Start, cpu_of, rss_of
-from bench.ready import Results, ready
+from bench.report.results import Figures
+from bench.servers.cluster import Cluster, started
+from bench.servers.contenders import Contender
+from bench.servers.processes import cpu_of, rss_of
+from bench.workloads import topics
 
 _FEW: Final = 1000
 _MANY: Final = 10_000
@@ -33,30 +35,30 @@ _PACE: Final = 200
 """Lookups a second when the time of each one is measured."""
 
 
-def registry(start: Start, results: Results) -> None:
-    with ready(start, results) as system, tempfile.TemporaryDirectory() as directory:
+def registry(contender: Contender, figures: Figures) -> None:
+    with started(contender) as cluster, tempfile.TemporaryDirectory() as directory:
         config = Path(directory, "registry.properties")
-        config.write_text(f"listeners=http://127.0.0.1:0\nkafkastore.bootstrap.servers={system.bootstrap}\n")
-        _write(system.bootstrap, "_schemas", _FEW, 500)
+        config.write_text(f"listeners=http://127.0.0.1:0\nkafkastore.bootstrap.servers={cluster.bootstrap}\n")
+        _write(cluster, "_schemas", _FEW, 500)
         with _running(config):
             pass  # the first one makes the topic's consumers wait for its leader
         with _running(config) as node:
-            results["registry: start, s"] = node.started
-            _look_up(node, results)
-        _write(system.bootstrap, "many", _MANY, _LONG)
+            figures["registry: start, s"] = node.seconds
+            _look_up(node, figures)
+        _write(cluster, "many", _MANY, _LONG)
         with _running(config, "kafkastore.topic=many") as node:
-            results["registry: start with 10,000 schemas in 100 MB, s"] = node.started
-            results["registry: the same, CPU, s"] = cpu_of(node.pid)
-            results["registry: the same, MB"] = rss_of(node.pid)
+            figures["registry: start with 10,000 schemas in 100 MB, s"] = node.seconds
+            figures["registry: the same, CPU, s"] = cpu_of(node.pid)
+            figures["registry: the same, MB"] = rss_of(node.pid)
 
 
 @dataclass(frozen=True, slots=True)
 class _Node:
-    """A registry's process. `started` is how many seconds its start took."""
+    """A registry's process. `seconds` is how long its start took."""
 
     pid: int
     port: int
-    started: float
+    seconds: float
 
 
 @contextlib.contextmanager
@@ -73,10 +75,10 @@ def _running(config: Path, *overrides: str) -> Iterator[_Node]:
             process.terminate()
 
 
-def _write(bootstrap: str, topic: str, count: int, length: int) -> None:
+def _write(cluster: Cluster, topic: str, count: int, length: int) -> None:
     """Put schemas into a topic as a registry does. This says nothing about how fast it registers them."""
-    loads.create(bootstrap, topic, partitions=1)
-    with blocking.Producer(bootstrap) as producer:
+    topics.create(cluster, topic, partitions=1)
+    with blocking.Producer(cluster.bootstrap) as producer:
         receipts = [producer.send_soon(topic, value, key=key) for key, value in map(encode, _schemas(count, length))]
         for receipt in receipts:
             receipt.wait()
@@ -89,16 +91,16 @@ def _schemas(count: int, length: int) -> Iterable[Record]:
         yield SchemaVersion(Subject(DEFAULT_CONTEXT, f"subject-{id}"), 1, id, Schema(text))
 
 
-def _look_up(node: _Node, results: Results) -> None:
+def _look_up(node: _Node, figures: Figures) -> None:
     with _Lookups(node.port) as lookups:
         lookups.run(1.0)
         before = cpu_of(node.pid)
         done = len(lookups.run(_SECONDS))
-        results["registry: lookups by id a second"] = done / _SECONDS
-        results["registry: the same for each second of its CPU"] = done / (cpu_of(node.pid) - before)
+        figures["registry: lookups by id a second"] = done / _SECONDS
+        figures["registry: lookups for each second of its CPU"] = done / (cpu_of(node.pid) - before)
         times = lookups.run(_SECONDS, _PACE)
-        results[f"registry: lookup at {_PACE}/s p50, ms"] = statistics.median(times) * 1000
-        results[f"registry: lookup at {_PACE}/s p99, ms"] = statistics.quantiles(times, n=100)[98] * 1000
+        figures[f"registry: lookup at {_PACE}/s p50, ms"] = statistics.median(times) * 1000
+        figures[f"registry: lookup at {_PACE}/s p99, ms"] = statistics.quantiles(times, n=100)[98] * 1000
 
 
 @dataclass(slots=True)

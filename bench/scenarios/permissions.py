@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Final
 
 from confluent_kafka import Producer
@@ -15,9 +16,11 @@ from confluent_kafka.admin import (
     ResourceType,
 )
 
-from bench.clusters import Start, System
-from bench.loads import TIMEOUT
-from bench.ready import Results
+from bench.report.results import Figures
+from bench.scenarios.warm import warm_with
+from bench.servers.cluster import Cluster, started
+from bench.servers.contenders import Contender
+from bench.workloads.topics import TIMEOUT
 
 TOPIC: Final = "requests"
 TURNS: Final = 6
@@ -39,21 +42,23 @@ GUARDED: Final = {
 }
 
 
-def permissions(start: Start, results: Results) -> None:
+def permissions(contender: Contender, figures: Figures) -> None:
     """Two clusters side by side, in turns. In one, the client may write because an ACL says so."""
-    with start(1, LOGINS) as plain, start(1, GUARDED) as guarded:
-        for system in (plain, guarded):
-            admin = AdminClient(user(system, "node"))
+    node = login("node")
+    with started(contender, 1, LOGINS, node) as plain, started(contender, 1, GUARDED, node) as guarded:
+        for cluster in (plain, guarded):
+            admin = AdminClient(user(cluster, "node"))
             for created in admin.create_topics([NewTopic(TOPIC, 1, 1)]).values():
                 created.result(TIMEOUT)
         for created in admin.create_acls([WRITES]).values():
             created.result(TIMEOUT)
-        produce(plain), produce(guarded)
+        warm_with(plain, figures, "without permissions", partial(_warm, plain))
+        warm_with(guarded, figures, "with permissions", partial(_warm, guarded))
         turns = [(produce(plain), produce(guarded)) for _ in range(TURNS)]
     without, checked = map(min, zip(*turns, strict=True))  # other programs on the machine only add to it
-    results["CPU of a produce request of one record, µs"] = without * 1e6
-    results["the same with permissions, µs"] = checked * 1e6
-    results["what permissions cost, %"] = 100 * (checked / without - 1)
+    figures["CPU of a produce request of one record, µs"] = without * 1e6
+    figures["the same with permissions, µs"] = checked * 1e6
+    figures["what permissions cost, %"] = 100 * (checked / without - 1)
 
 
 WRITES: Final = AclBinding(
@@ -67,10 +72,14 @@ WRITES: Final = AclBinding(
 )
 
 
-def user(system: System, name: str) -> dict[str, Any]:
-    """How this user connects. The password is the name."""
+def user(cluster: Cluster, name: str) -> dict[str, Any]:
+    """How this user connects."""
+    return {"bootstrap.servers": cluster.bootstrap, **login(name)}
+
+
+def login(name: str) -> dict[str, Any]:
+    """The password is the name."""
     return {
-        "bootstrap.servers": system.bootstrap,
         "security.protocol": "SASL_PLAINTEXT",
         "sasl.mechanism": "PLAIN",
         "sasl.username": name,
@@ -78,13 +87,18 @@ def user(system: System, name: str) -> dict[str, Any]:
     }
 
 
-def produce(system: System) -> float:
+def _warm(cluster: Cluster) -> int:
+    produce(cluster)
+    return REQUESTS
+
+
+def produce(cluster: Cluster) -> float:
     """Seconds of CPU a request."""
-    producer = Producer({**user(system, "alice"), "acks": "1", "linger.ms": 0, "batch.num.messages": 1})
+    producer = Producer({**user(cluster, "alice"), "acks": "1", "linger.ms": 0, "batch.num.messages": 1})
     producer.produce(TOPIC, b"x" * 100)
     assert producer.flush(TIMEOUT) == 0
-    before = system.cpu_seconds()
+    before = cluster.cpu_seconds()
     for _ in range(REQUESTS):
         producer.produce(TOPIC, b"x" * 100)
     assert producer.flush(TIMEOUT) == 0
-    return (system.cpu_seconds() - before) / REQUESTS
+    return (cluster.cpu_seconds() - before) / REQUESTS

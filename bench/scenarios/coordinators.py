@@ -1,15 +1,16 @@
-"""Measures what groups and transactions cost: joining, heartbeats of many groups, commits, records within transactions.
+"""Measures what groups and transactions cost: joining, heartbeats of many groups, records within transactions.
 
 Joins are librdkafka's, which waits by itself for 50 and 100 ms on the way, and the trio client's, which shows what the
-brokers need. Transactions are librdkafka's. A thousand groups would need as many clients, so heartbeats and commits are
+brokers need. Transactions are librdkafka's. A thousand groups would need as many clients, so heartbeats are
 requests of the trio client's connections, the same to both systems.
 """
 
 from __future__ import annotations
 
-import itertools
 import statistics
 import time
+import uuid
+from functools import partial
 from typing import Final
 
 import trio
@@ -20,16 +21,19 @@ from barnabas.client import Consumer as TrioConsumer
 from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.metadata import Node
-from barnabas.client.network.connection import ClientConnection
 from barnabas.protocol.messages.consumer_group_heartbeat import (
     ConsumerGroupHeartbeatRequest,
     ConsumerGroupHeartbeatResponse,
 )
-from barnabas.protocol.messages.offset_commit import OffsetCommitRequest
-from bench import loads
-from bench.clusters import Start, System, idle_cpu
-from bench.ready import Results, ready
-from bench.tls import client
+from bench.report.results import Figures
+from bench.scenarios.warm import SOON_DELETED, warm_with
+from bench.servers.cluster import Cluster as Nodes
+from bench.servers.cluster import started
+from bench.servers.contenders import Contender
+from bench.servers.tls import client
+from bench.workloads import topics
+from bench.workloads.clients import OneAtATime
+from bench.workloads.topics import TIMEOUT
 
 QUICK_JOINS: Final = {"group.initial.rebalance.delay.ms": "0"}
 PROTOCOLS: Final[tuple[GroupProtocol, ...]] = ("classic", "consumer")
@@ -37,28 +41,25 @@ JOINS: Final = 9
 GROUPS: Final = 1000
 MEMBERS: Final = 2
 HEARTBEAT_SECONDS: Final = 5.0
-COMMITTERS: Final = 10
-OFFSETS_A_COMMIT: Final = 100
-SECONDS: Final = 5.0
-WARM_SECONDS: Final = 2.0
+WARM_SECONDS: Final = 0.5
 ROUNDS: Final = 7
 ROUND_SECONDS: Final = 2.0
 TRANSACTION_SECONDS: Final = 0.1
 VALUE: Final = b"x" * 1024
 
 
-def groups(start: Start, results: Results) -> None:
-    """Members that join, heartbeats of 1,000 groups of two, offsets committed by ten clients."""
-    with ready(start, results, settings=QUICK_JOINS) as system:
-        loads.one_record(system.bootstrap, "groups")
+def groups(contender: Contender, figures: Figures) -> None:
+    """Members that join, heartbeats of 1,000 groups of two."""
+    with started(contender, settings=QUICK_JOINS) as system:
+        topics.create(system, "groups")
+        OneAtATime(system.bootstrap).send("groups")
         for protocol in PROTOCOLS:
+            warm_with(system, figures, f"joins, {protocol}", partial(_many_joins, system.bootstrap, protocol))
             times = [_join(system.bootstrap, f"{protocol}-{number}", protocol) for number in range(JOINS)]
-            results[f"join to first record, {protocol}: p50, s"] = statistics.median(times[1:])
+            figures[f"join to first record, {protocol}: p50, s"] = statistics.median(times[1:])
             times = [trio.run(_join_by_trio, system.bootstrap, f"t-{protocol}-{n}", protocol) for n in range(JOINS)]
-            results[f"the same by the trio client, {protocol}: p50, s"] = statistics.median(times[1:])
-        trio.run(_heartbeats, system, results)
-        rate = trio.run(_commits, system.bootstrap)
-        results[f"offsets committed by {COMMITTERS} clients, {OFFSETS_A_COMMIT} a request, a second"] = rate
+            figures[f"the same by the trio client, {protocol}: p50, s"] = statistics.median(times[1:])
+        trio.run(_heartbeats, system, figures)
 
 
 def _join(bootstrap: str, group: str, protocol: str) -> float:
@@ -74,7 +75,7 @@ def _join(bootstrap: str, group: str, protocol: str) -> float:
         }
     )
     consumer.subscribe(["groups"])
-    message = consumer.poll(loads.TIMEOUT)
+    message = consumer.poll(TIMEOUT)
     seconds = time.monotonic() - began
     assert message is not None
     assert message.error() is None, message.error()
@@ -93,10 +94,16 @@ async def _join_by_trio(bootstrap: str, group: str, protocol: GroupProtocol) -> 
         auto_offset_reset="earliest",
         enable_auto_commit=False,
     )
-    with trio.fail_after(loads.TIMEOUT):
+    with trio.fail_after(TIMEOUT):
         async with consumer:
             await anext(consumer)
             return time.monotonic() - began
+
+
+def _many_joins(bootstrap: str, protocol: GroupProtocol) -> int:
+    for _ in range(2 * JOINS):
+        trio.run(_join_by_trio, bootstrap, f"warm-{uuid.uuid4()}", protocol)
+    return 2 * JOINS
 
 
 class _Groups:
@@ -122,6 +129,12 @@ class _Groups:
                 nursery.start_soon(self._beat, group, member)
                 await trio.sleep(pause)
 
+    async def hurry(self) -> int:
+        """Every member once, without a pause."""
+        for group, member in list(self._epochs):
+            await self._beat(group, member)
+        return len(self._epochs)
+
     async def _beat(self, group: str, member: str) -> None:
         epoch = self._epochs.get((group, member), 0)
         joins = epoch == 0
@@ -139,17 +152,19 @@ class _Groups:
         self._epochs[group, member] = response.member_epoch
 
 
-async def _heartbeats(system: System, results: Results) -> None:
+async def _heartbeats(system: Nodes, figures: Figures) -> None:
     async with Cluster(system.bootstrap) as cluster:
         before, many = system.broker_rss(), _Groups(cluster)
         await many.join()
+        grown = system.broker_rss() - before
+        hurry = partial(trio.from_thread.run, many.hurry)
+        await trio.to_thread.run_sync(warm_with, system, figures, "heartbeats", hurry)
         async with trio.open_nursery() as nursery:
             nursery.start_soon(_beat_for_ever, many)
             await trio.sleep(HEARTBEAT_SECONDS)
-            share = await trio.to_thread.run_sync(idle_cpu, system, 2 * HEARTBEAT_SECONDS)
-            results[f"{GROUPS:,} groups of {MEMBERS}: CPU of all six, %"] = share
-            grown = system.broker_rss() - before
-            results[f"{GROUPS:,} groups of {MEMBERS}: memory a group in its broker, KB"] = grown * 1000 / (GROUPS / 3)
+            share = await trio.to_thread.run_sync(system.idle_cpu, 2 * HEARTBEAT_SECONDS)
+            figures[f"{GROUPS:,} groups of {MEMBERS}: CPU of all nodes, %"] = share
+            figures[f"{GROUPS:,} groups of {MEMBERS}: memory a group in its broker, KB"] = grown * 1000 / (GROUPS / 3)
             nursery.cancel_scope.cancel()
 
 
@@ -158,41 +173,17 @@ async def _beat_for_ever(many: _Groups) -> None:
         await many.beat()
 
 
-async def _commits(bootstrap: str) -> float:
-    """Offsets a second."""
-    committed = 0
-    topic = OffsetCommitRequest.OffsetCommitRequestTopic(name="committed")
-    async with Cluster(bootstrap) as cluster:
-        await trio.to_thread.run_sync(loads.create, bootstrap, "committed", OFFSETS_A_COMMIT)
-
-        async def commit(number: int) -> None:
-            nonlocal committed
-            coordinator = await Coordinator(cluster, CoordinatorKind.GROUP, f"committer-{number}").find()
-            connection: ClientConnection = await cluster.to(coordinator, purpose=str(number))
-            for offset in itertools.count():
-                topic.partitions = [
-                    OffsetCommitRequest.OffsetCommitRequestPartition(partition_index=index, committed_offset=offset)
-                    for index in range(OFFSETS_A_COMMIT)
-                ]
-                await connection.request(OffsetCommitRequest(group_id=f"committer-{number}", topics=[topic]), 9)
-                committed += OFFSETS_A_COMMIT
-
-        began = trio.current_time()
-        with trio.move_on_after(SECONDS):
-            async with trio.open_nursery() as nursery:
-                for number in range(COMMITTERS):
-                    nursery.start_soon(commit, number)
-        return committed / (trio.current_time() - began)
-
-
-def transactions(start: Start, results: Results) -> None:
+def transactions(contender: Contender, figures: Figures) -> None:
     """Records of 1 KB in transactions of a tenth of a second, and the same without transactions, in turns."""
-    with ready(start, results) as system:
-        loads.create(system.bootstrap, "transactions", partitions=3)
+    with started(contender, settings=SOON_DELETED) as system:
+        topics.create(system, "transactions", partitions=3)
         plain, transactional = _producer(system.bootstrap), _producer(system.bootstrap, "bench")
-        transactional.init_transactions(loads.TIMEOUT)
-        _produce(plain, WARM_SECONDS)
-        _transact(transactional, WARM_SECONDS)
+        transactional.init_transactions(TIMEOUT)
+
+        def both() -> float:
+            return _produce(plain, WARM_SECONDS) + _transact(transactional, WARM_SECONDS)[0]
+
+        warm_with(system, figures, "with and without transactions", both)
         rates: list[tuple[float, float]] = []
         commits: list[float] = []
         for _ in range(ROUNDS):
@@ -200,12 +191,12 @@ def transactions(start: Start, results: Results) -> None:
             within, times = _transact(transactional, ROUND_SECONDS)
             rates.append((without, within))
             commits += times
-    results["produce 1024 B acks=all, one client, MB/s"] = statistics.median(without for without, _ in rates)
-    results["the same in transactions of 100 ms, MB/s"] = statistics.median(within for _, within in rates)
+    figures["produce 1024 B acks=all, one client, MB/s"] = statistics.median(without for without, _ in rates)
+    figures["the same in transactions of 100 ms, MB/s"] = statistics.median(within for _, within in rates)
     costs = [(1 - within / without) * 100 for without, within in rates]
-    results["what transactions cost, %"] = statistics.median(costs)
-    results["commit of a transaction: p50, ms"] = statistics.median(commits)
-    results["commit of a transaction: p99, ms"] = statistics.quantiles(commits, n=100)[98]
+    figures["what transactions cost, %"] = statistics.median(costs)
+    figures["commit of a transaction: p50, ms"] = statistics.median(commits)
+    figures["commit of a transaction: p99, ms"] = statistics.quantiles(commits, n=100)[98]
 
 
 def _producer(bootstrap: str, transactional_id: str | None = None) -> Producer:
@@ -227,7 +218,7 @@ def _produce(producer: Producer, seconds: float) -> float:
     began, count = time.monotonic(), 0
     while time.monotonic() - began < seconds:
         count += _send(producer)
-    producer.flush(loads.TIMEOUT)
+    producer.flush(TIMEOUT)
     return count * len(VALUE) / 1e6 / (time.monotonic() - began)
 
 
@@ -238,9 +229,9 @@ def _transact(producer: Producer, seconds: float) -> tuple[float, list[float]]:
         until = time.monotonic() + TRANSACTION_SECONDS
         while time.monotonic() < until:
             count += _send(producer)
-        producer.flush(loads.TIMEOUT)
+        producer.flush(TIMEOUT)
         ends = time.monotonic()
-        producer.commit_transaction(loads.TIMEOUT)
+        producer.commit_transaction(TIMEOUT)
         commits.append((time.monotonic() - ends) * 1000)
     return count * len(VALUE) / 1e6 / (time.monotonic() - began), commits
 

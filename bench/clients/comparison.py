@@ -1,0 +1,108 @@
+"""Lets the clients take turns, each time in a fresh process of `bench.clients.programs`. The median counts."""
+
+from __future__ import annotations
+
+import json
+import os
+import statistics
+import subprocess
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+from bench import turns
+from bench.clients.programs import BATCH, PARTITIONS, PRODUCE, messages
+from bench.report.results import Figures
+from bench.report.tables import OUR_CLIENT
+from bench.servers.cluster import Cluster, started
+from bench.servers.contenders import PURE, Contender
+from bench.servers.tls import client
+from bench.workloads import topics
+from bench.workloads.driver import SETTINGS, ClientFailure
+from bench.workloads.records import HEADERS
+
+STORED = 150_000
+"""Records of 100 B for the consumers."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Player:
+    column: str
+    library: str
+    environment: Mapping[str, str] = field(default_factory=dict)
+
+
+def python_clients(ours: Sequence[Contender]) -> dict[str, Figures]:
+    """The figures by client. `ours` is Barnabas, and perhaps Barnabas without its compiled module."""
+    players = [_Player(PURE if each.name == PURE else OUR_CLIENT, OUR_CLIENT, each.environment) for each in ours]
+    players += [_Player(library, library) for library in PRODUCE if library != OUR_CLIENT]
+    found: dict[str, Figures] = {player.column: {} for player in players}
+    with started(ours[0], 1, SETTINGS) as cluster:
+        _fill(cluster, "stored")
+        for title, action, number in (
+            ("produce 100 B", "produce", 100),
+            ("produce 1 KB", "produce", 1024),
+            ("consume 100 B in batches", "consume-batches", STORED),
+            ("consume 100 B one by one", "consume-each", STORED),
+            ("one record at a time", "one-at-a-time", 100),
+        ):
+            print(f"  {title}", file=sys.stderr, flush=True)
+            answers: dict[str, list[Any]] = {player.column: [] for player in players}
+            for turn, player in enumerate(turns.rounds(players)):
+                if action.startswith("consume"):
+                    answer = _run(player, action, cluster, "stored", number)
+                else:
+                    answer = _produce(player, action, cluster, f"{action}.{number}.{turn}", number)
+                answers[player.column].append(answer)
+            for column, of_one in answers.items():
+                found[column] |= _figures(title, of_one)
+    return found
+
+
+def _produce(player: _Player, action: str, cluster: Cluster, topic: str, size: int) -> Any:
+    topics.create(cluster, topic, PARTITIONS)
+    answer = _run(player, action, cluster, topic, size)
+    consumer = Consumer({**client(cluster.bootstrap), "group.id": "bench"})
+    ends = [consumer.get_watermark_offsets(TopicPartition(topic, index), topics.TIMEOUT) for index in range(PARTITIONS)]
+    consumer.close()
+    if (stored := sum(end for _, end in ends)) < answer.get("records", 0):
+        raise ClientFailure(f"{player.column} counted {answer['records']} records, but the broker has {stored}")
+    topics.delete(cluster, topic)
+    return answer
+
+
+def _fill(cluster: Cluster, topic: str) -> None:
+    """Write batches as a busy producer makes them."""
+    topics.create(cluster, topic, PARTITIONS)
+    settings = {"linger.ms": 100, "batch.size": BATCH, "queue.buffering.max.messages": STORED}
+    producer = Producer({**client(cluster.bootstrap), **settings})
+    chunk = messages(100)
+    for key, value in chunk * (STORED // len(chunk)):
+        producer.produce(topic, value, key, headers=HEADERS)
+    if producer.flush(topics.TIMEOUT):
+        raise topics.TooSlow(f"{topic} could not be filled")
+
+
+def _run(player: _Player, action: str, cluster: Cluster, topic: str, number: int) -> Any:
+    """What one process measured. `number` is the size of a value, or how many records there are to read."""
+    arguments = [player.library, action, cluster.bootstrap, topic, str(number)]
+    command = [sys.executable, "-m", "bench.clients.programs", *arguments]
+    try:
+        environment = {**os.environ, **player.environment}
+        return json.loads(subprocess.check_output(command, env=environment, timeout=topics.TIMEOUT))
+    except subprocess.SubprocessError as error:
+        raise ClientFailure(f"{player.column}: {error}") from error
+
+
+def _figures(title: str, answers: Sequence[Any]) -> Figures:
+    if "times_ms" in answers[0]:
+        cuts = statistics.quantiles([each for answer in answers for each in answer["times_ms"]], n=100)
+        return {f"{title}: p50, ms": cuts[49], f"{title}: p99, ms": cuts[98]}
+    return {
+        f"{title}: CPU a record, µs": statistics.median(each["cpu_seconds"] / each["records"] for each in answers)
+        * 1e6,
+        f"{title}, records/s": statistics.median(each["records"] / each["seconds"] for each in answers),
+    }

@@ -1,0 +1,198 @@
+"""Turns results into Markdown tables. A ratio is bold where Barnabas loses."""
+
+from __future__ import annotations
+
+import math
+import textwrap
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from bench.report.results import Figures, Outcome, Results
+from bench.servers.contenders import BARNABAS, KAFKA, LIMIT, PURE
+from bench.workloads.catalog import LOADS, Load
+
+NODE_TABLE, CLIENT_TABLE = "nodes", "python-clients"
+OUR_CLIENT, RIVAL_CLIENT = "barnabas.client", "aiokafka"
+START = "cold start of one node until a record is acknowledged, s"
+FAILOVER = "a producer's pause after `kill -9` of its leader, three cold nodes, s"
+UNSTEADY = "†"
+SHAPES = {1: "One broker", 3: "Three replicas"}
+
+
+def memory_title(nodes: int) -> str:
+    return f"memory of {'one node' if nodes == 1 else 'the largest of three nodes'} after the loads, MB"
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    title: str
+    values: Mapping[str, float]
+    """By contender."""
+    more_is_better: bool = False
+    unsteady: frozenset[str] = frozenset()
+    goal: float | None = None
+
+    def cell(self, name: str) -> str:
+        return number(self.values[name]) + UNSTEADY * (name in self.unsteady) if name in self.values else ""
+
+    def ratio(self, ours: str, theirs: str) -> str:
+        if ours not in self.values or not self.values.get(theirs):
+            return ""
+        ratio = round(self.values[ours] / self.values[theirs], 2)
+        loses = ratio < 1 if self.more_is_better else ratio > 1
+        return f"**{ratio:.2f}**" if loses else f"{ratio:.2f}"
+
+
+def number(value: float) -> str:
+    """Three digits that mean something: 0.412, 38.7, 229,000."""
+    if value == 0:
+        return "0"
+    rounded = float(f"{value:.3g}")
+    return f"{rounded:,.{max(0, 2 - math.floor(math.log10(abs(rounded))))}f}"
+
+
+def markdown(head: Sequence[str], lines: Sequence[Sequence[str]]) -> str:
+    """A table without its empty columns. Without lines it is the empty string."""
+    if not lines:
+        return ""
+    kept = [index for index in range(len(head)) if any(line[index] for line in lines)]
+    first, *rest = ("| " + " | ".join(line[index] for index in kept) + " |" for line in (head, *lines))
+    table = "\n".join([first, "|---|" + "---:|" * (len(kept) - 1), *rest])
+    return f"{table}\n\n{UNSTEADY} Not yet steady when its time to warm up ran out." if UNSTEADY in table else table
+
+
+def comparison(corner: str, rows: Sequence[Row], ours: str = BARNABAS, rival: str = KAFKA) -> str:
+    """A column for each contender, then the ratios to the rival and to other commits."""
+    names = list(dict.fromkeys(name for row in rows for name in row.values))
+    commits = [name for name in names if name not in (BARNABAS, PURE, KAFKA, LIMIT)] if ours == BARNABAS else []
+    pairs = [(ours, rival), (PURE, rival), *((ours, commit) for commit in commits)]
+    head = [corner, *names, *(f"{'ours' if a == ours else a} ÷ {b}" for a, b in pairs), "goal"]
+    lines = [
+        [
+            row.title,
+            *map(row.cell, names),
+            *(row.ratio(a, b) for a, b in pairs),
+            f"{row.goal:.2f}" if row.goal and rival in row.values else "",
+        ]
+        for row in rows
+    ]
+    return markdown(head, lines)
+
+
+def _measured(results: Results, nodes: int) -> list[tuple[Load, dict[str, Outcome]]]:
+    found = results.loads.get(nodes, {})
+    return [(load, found[name]) for name, load in LOADS.items() if name in found]
+
+
+def _row(
+    title: str,
+    outcomes: Mapping[str, Outcome],
+    figure: Callable[[Outcome], float | None],
+    *,
+    more_is_better: bool = False,
+    goal: float | None = None,
+) -> Row:
+    values = {name: value for name, outcome in outcomes.items() if (value := figure(outcome)) is not None}
+    unsteady = frozenset(name for name, outcome in outcomes.items() if not outcome.steady)
+    return Row(title, values, more_is_better, unsteady, goal)
+
+
+def _cpu_row(load: Load, outcomes: Mapping[str, Outcome], goal: float | None = None) -> Row:
+    return _row(f"{load.title}, {load.cost_unit}", outcomes, lambda each: each.cost * load.cost_scale, goal=goal)
+
+
+def _rate_row(load: Load, outcomes: Mapping[str, Outcome]) -> Row:
+    return _row(load.title, {} if load.paced else outcomes, lambda each: each.rate, more_is_better=True)
+
+
+def cpu(results: Results, nodes: int) -> str:
+    rows = [_cpu_row(load, outcomes, load.goal if nodes == 1 else None) for load, outcomes in _measured(results, nodes)]
+    return comparison("server CPU", rows)
+
+
+def rates(results: Results, nodes: int) -> str:
+    rows = [_rate_row(load, outcomes) for load, outcomes in _measured(results, nodes) if not load.paced]
+    return comparison("records or requests a second", rows)
+
+
+def latencies(results: Results, nodes: int) -> str:
+    rows = []
+    for load, outcomes in _measured(results, nodes):
+        rows.append(_row(f"{load.title}, p50", outcomes, lambda each: each.p50_ms))
+        rows.append(_row(f"{load.title}, p99", outcomes, lambda each: each.p99_ms))
+    return comparison("latency, ms", [row for row in rows if row.values])
+
+
+def warm_ups(results: Results) -> str:
+    """How long each took to be steady, and how much more CPU it needed in its first window than when it was warm."""
+    names = (BARNABAS, KAFKA)
+    lines = []
+    for nodes in sorted(results.loads):
+        for load, outcomes in _measured(results, nodes):
+            title = load.title + (", three replicas" if nodes == 3 else "")
+            seconds = _row(title, outcomes, lambda each: each.warm_seconds)
+            cold = {name: f"{each.warm_costs[0] / each.cost:.1f}" for name, each in outcomes.items()}
+            lines.append([title, *map(seconds.cell, names), *(cold.get(name, "") for name in names)])
+    head = ["warm-up", *(f"{name}, s" for name in names), *(f"{name}: cold CPU ÷ warm" for name in names)]
+    return markdown(head, lines)
+
+
+def _figure_rows(columns: Mapping[str, Figures]) -> list[Row]:
+    titles = dict.fromkeys(title for figures in columns.values() for title in figures)
+    return [
+        Row(
+            title,
+            {name: figures[title] for name, figures in columns.items() if title in figures},
+            more_is_better=title.endswith(("/s", "a second")),
+        )
+        for title in titles
+    ]
+
+
+def figures(results: Results, table: str) -> str:
+    rows = _figure_rows(results.figures.get(table, {}))
+    return comparison("", rows, OUR_CLIENT, RIVAL_CLIENT) if table == CLIENT_TABLE else comparison("", rows)
+
+
+def headline(results: Results) -> str:
+    """The README's table: one broker's CPU under each load, then memory, start and failover."""
+    pairs = [(_cpu_row(load, outcomes), _rate_row(load, outcomes)) for load, outcomes in _measured(results, 1)]
+    others = _figure_rows(results.figures.get(NODE_TABLE, {}))
+    pairs += [(row, Row("", {})) for row in others if row.title in (START, memory_title(1), FAILOVER)]
+    lines = [
+        [row.title, row.cell(BARNABAS), row.cell(KAFKA), row.ratio(BARNABAS, KAFKA), rate.ratio(BARNABAS, KAFKA)]
+        for row, rate in pairs
+    ]
+    return markdown(["less is better", BARNABAS, KAFKA, "ours ÷ Kafka", "rate: ours ÷ Kafka"], lines)
+
+
+def setting(results: Results) -> str:
+    """The machine, and what ran on it."""
+    if not results.machine:
+        return ""
+    programs = [version for name, version in results.versions.items() if name not in (PURE, LIMIT)]
+    text = f"Measured on {results.machine}. The programs: {'; '.join(programs)}."
+    return textwrap.fill(text, 120, break_on_hyphens=False)
+
+
+def blocks(results: Results) -> dict[str, str]:
+    """Every block that a page can ask for, by the name in its marker. A block without figures is left out."""
+    found = {"setting": setting(results), "headline": headline(results), "warm-up": warm_ups(results)}
+    for nodes in SHAPES:
+        found[f"loads-{nodes}"] = _joined(table(results, nodes) for table in (cpu, rates, latencies))
+    found |= {table: figures(results, table) for table in results.figures}
+    return {name: text for name, text in found.items() if text}
+
+
+def document(results: Results) -> str:
+    """All tables of a run, under headings."""
+    found = blocks(results)
+    headings = {f"loads-{nodes}": shape for nodes, shape in SHAPES.items()} | {"warm-up": "Warm-up"}
+    headings |= {table: table.capitalize().replace("-", " ") for table in results.figures}
+    parts = [f"## {heading}\n\n{found[name]}" for name, heading in headings.items() if name in found]
+    failures = [f"{step} failed: {why}" for step, why in results.failures.items()]
+    return _joined([found.get("setting", ""), *parts, *failures])
+
+
+def _joined(parts: Iterable[str]) -> str:
+    return "\n\n".join(part for part in parts if part)

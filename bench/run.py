@@ -1,0 +1,108 @@
+"""One run of the benchmark: its steps in order, the time that each may take, and saving after each."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from confluent_kafka import KafkaException
+
+from bench import turns
+from bench.clients.comparison import python_clients
+from bench.report.results import Figures, Results
+from bench.report.tables import CLIENT_TABLE, NODE_TABLE, memory_title
+from bench.scenarios import lifecycle
+from bench.servers.cluster import NodeFailure
+from bench.servers.contenders import BARNABAS, LIMIT, PURE, Contender
+from bench.warmup import MOST_SECONDS
+from bench.workloads.catalog import Load
+from bench.workloads.driver import ClientFailure
+from bench.workloads.topics import TooSlow
+
+Scenario = Callable[[Contender, Figures], None]
+
+LOAD_SECONDS = {1: 48.0, 3: 65.0}
+"""What a load usually takes on so many nodes, for all contenders together, once Kafka has run another load."""
+OTHER_SECONDS = {"kill": 100.0, CLIENT_TABLE: 110.0}
+TURNS_SECONDS = 40.0
+"""What a load takes apart from Kafka's warm-up."""
+LEAST_WARM_SECONDS = 20.0
+ONLY_BARNABAS = ("embedded", "registry")
+
+
+def warm_allowance(seconds_left: float, later_steps: float) -> float:
+    """How long Kafka may warm up for a load: all the time that the later steps are not expected to need."""
+    return max(LEAST_WARM_SECONDS, min(MOST_SECONDS, seconds_left - later_steps - TURNS_SECONDS))
+
+
+@dataclass(slots=True)
+class Run:
+    contenders: Sequence[Contender]
+    results: Results
+    file: Path
+    seconds: float
+    """How long the whole run should take. Only Kafka's warm-ups are cut short for it."""
+    began: float = field(default_factory=time.monotonic)
+
+    def measure(self, names: Sequence[str], loads: Mapping[int, Sequence[Load]], more: Mapping[str, Scenario]) -> None:
+        """Run the loads, by their number of nodes, and whichever other benchmarks are among the names."""
+        real = [each for each in self.contenders if each.name != LIMIT]
+        compiled = [each for each in real if each.name != PURE]
+        if "start" in names:
+            with self._step("start"):
+                self._add(NODE_TABLE, lifecycle.starts(real))
+        later = sum(OTHER_SECONDS.get(name, 0.0) for name in names)
+        later += sum(LOAD_SECONDS[nodes] * len(chosen) for nodes, chosen in loads.items())
+        for nodes, chosen in loads.items():
+            later -= LOAD_SECONDS[nodes] * len(chosen)
+            if chosen:
+                with self._step(f"nodes: {nodes}"):
+                    self._loads(self.contenders if nodes == 1 else real, nodes, chosen, later)
+        if "kill" in names:
+            with self._step("kill"):
+                self._add(NODE_TABLE, {each.name: lifecycle.failover(each) for each in compiled})
+        if CLIENT_TABLE in names:
+            with self._step(CLIENT_TABLE):
+                ours = [each for each in real if each.name in (BARNABAS, PURE)]
+                self._add(CLIENT_TABLE, python_clients(ours))
+        for name, scenario in more.items():
+            for contender in compiled:
+                if name in names and not (name in ONLY_BARNABAS and contender.name != BARNABAS):
+                    with self._step(f"{name} on {contender.name}"):
+                        scenario(contender, self.results.column(name, contender.name))
+
+    def _loads(self, contenders: Sequence[Contender], nodes: int, loads: Sequence[Load], later: float) -> None:
+        with turns.paused_clusters(contenders, nodes) as clusters:
+            for done, load in enumerate(loads, start=1):
+                with self._step(f"{load.name}, nodes: {nodes}"):
+                    left = self.began + self.seconds - time.monotonic()
+                    allowance = warm_allowance(left, later + LOAD_SECONDS[nodes] * (len(loads) - done))
+                    players = [each for each in clusters if load.small or each.name != LIMIT]
+                    outcomes = turns.compare(players, load, allowance)
+                    self.results.loads.setdefault(nodes, {})[load.name] = outcomes
+            for cluster in clusters:
+                if cluster.name != LIMIT:
+                    # A run that only adds one load keeps the figure that followed all of them.
+                    self.results.column(NODE_TABLE, cluster.name).setdefault(memory_title(nodes), cluster.broker_rss())
+
+    def _add(self, table: str, columns: Mapping[str, Figures]) -> None:
+        for name, figures in columns.items():
+            self.results.column(table, name).update(figures)
+
+    @contextlib.contextmanager
+    def _step(self, name: str) -> Iterator[None]:
+        """If a server or client fails, the results say so, and the next step runs."""
+        minutes, seconds = divmod(round(time.monotonic() - self.began), 60)
+        print(f"{minutes:2}:{seconds:02} {name}", file=sys.stderr, flush=True)
+        self.results.failures.pop(name, None)
+        try:
+            yield
+        except (TooSlow, NodeFailure, ClientFailure, KafkaException) as error:
+            self.results.failures[name] = str(error)
+            print(f"{name} failed: {error}", file=sys.stderr, flush=True)
+        finally:
+            self.results.save(self.file)
