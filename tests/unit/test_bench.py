@@ -1,0 +1,194 @@
+"""The benchmark's logic: when a server counts as warm, whose turn it is, and what the tables say."""
+
+from __future__ import annotations
+
+import itertools
+import json
+import os
+import time
+
+import pytest
+from bench import turns
+from bench.report import pages, tables
+from bench.report.results import Outcome, Results
+from bench.run import warm_allowance
+from bench.servers.processes import cpu_of
+from bench.warmup import WarmUp, Window, is_steady, warm_up
+from bench.workloads.catalog import LOADS
+
+
+def window(cost=50, rate=1000, compiling=0.0, latencies=()):
+    """One second of load. `cost` is in µs, and `compiling` is a share of the CPU."""
+    cpu = cost * rate / 1e6
+    return Window(rate, 1.0, cpu, compiling * cpu, list(latencies))
+
+
+def warmed(windows, **limits):
+    windows = iter(windows)
+    return warm_up(lambda: next(windows), clock=itertools.count().__next__, **limits)
+
+
+def outcome(cost, rate=1000, steady=True, **latencies):
+    return Outcome([cost / 1e6], [rate], 12.0, steady, [5 * cost / 1e6], **latencies)
+
+
+@pytest.mark.parametrize(
+    ("windows", "steady"),
+    [
+        pytest.param([window()] * 3, False, id="too few"),
+        pytest.param([window()] * 4, True, id="flat"),
+        pytest.param([window(cost) for cost in (50, 51, 49, 52)], True, id="noise"),
+        pytest.param([window(cost) for cost in (80, 70, 60, 50)], False, id="cpu falls at the same rate"),
+        pytest.param([window(cost) for cost in (50, 50, 60, 60)], False, id="cpu rises"),
+        pytest.param([window(rate=rate) for rate in (700, 800, 900, 1000)], False, id="rate rises"),
+        pytest.param([window(compiling=0.3)] * 30, False, id="flat while it compiles"),
+        pytest.param([window(200, compiling=0.5)] * 3 + [window(compiling=0.01)] * 6, True, id="cold at first"),
+        pytest.param([window()] * 8 + [window(500)], True, id="one outlier"),
+        pytest.param([window(100 * 0.99**n) for n in range(30)], False, id="slow gains add up"),
+    ],
+)
+def test_steadiness(windows, steady):
+    assert is_steady(windows) is steady
+
+
+def test_a_warm_up_goes_on_past_an_early_plateau():
+    jvm = [window(200)] * 6 + [window(cost) for cost in (150, 100, 70)] + [window()] * 30
+    assert warmed(jvm).windows[-1].cost == pytest.approx(200e-6)
+    patient = warmed(jvm, least_seconds=10)
+    assert patient.steady
+    assert patient.windows[-1].cost == pytest.approx(50e-6)
+    assert patient.seconds == len(patient.windows) < len(jvm)
+
+
+def test_a_warm_up_says_when_its_time_ran_out():
+    result = warmed(itertools.repeat(window(compiling=0.5)), most_seconds=20)
+    assert (result.steady, result.seconds) == (False, 20)
+
+
+@pytest.mark.parametrize(("left", "later", "allowed"), [(1000, 100, 180), (500, 400, 60), (-50, 400, 20)])
+def test_a_warm_up_gets_the_time_that_later_steps_leave(left, later, allowed):
+    assert warm_allowance(left, later) == allowed
+
+
+def test_each_round_begins_with_another_contender():
+    assert "".join(turns.rounds("abcd")) == "abcd" + "bcda" + "cdab"
+
+
+def test_the_cpu_of_a_process_is_its_own_clock():
+    assert time.process_time() <= cpu_of(os.getpid()) <= time.process_time()
+
+
+def test_figures_are_medians_of_the_turns_without_the_warm_up():
+    three = [window(40, 900, latencies=range(101)), window(400, 100, latencies=[7, 7]), window(50, latencies=[60, 60])]
+    found = Outcome.of(WarmUp(9.0, True, [window(999)]), three)
+    assert (found.cost, found.rate, found.p50_ms, found.p99_ms) == pytest.approx((50e-6, 900, 50, 60))
+
+
+@pytest.mark.parametrize(
+    ("value", "text"), [(0, "0"), (0.41234, "0.412"), (9.996, "10.0"), (38.73, "38.7"), (229_400, "229,000")]
+)
+def test_numbers_have_three_digits(value, text):
+    assert tables.number(value) == text
+
+
+@pytest.fixture
+def results():
+    pipelined = {
+        "Barnabas": outcome(30, 8000, p50_ms=2.0, p99_ms=3.0),
+        "without C": outcome(90, 20_000),
+        "Kafka": outcome(60, 10_000, p50_ms=1.0, p99_ms=6.0),
+        "limit": outcome(5, 50_000),
+    }
+    compaction = {"Barnabas": outcome(3e6), "Kafka": outcome(2e6, steady=False)}
+    ours_and_theirs = {"Barnabas": {tables.START: 0.5}, "Kafka": {tables.START: 5.0}}
+    clients = {"barnabas.client": {"produce, records/s": 100.0}, "aiokafka": {"produce, records/s": 200.0}}
+    return Results(
+        "2 cores",
+        {"Barnabas": "barnabas 1", "Kafka": "Apache Kafka 4"},
+        {1: {"compaction": compaction, "pipelined": pipelined}, 3: {"pipelined": pipelined}},
+        {tables.NODE_TABLE: ours_and_theirs, tables.CLIENT_TABLE: clients},
+    )
+
+
+def test_the_cpu_table_marks_losses_and_unsteady_figures(results):
+    assert tables.cpu(results, 1).splitlines() == [
+        "| server CPU | Barnabas | without C | Kafka | limit | ours ÷ Kafka | without C ÷ Kafka | goal |",
+        "|---|---:|---:|---:|---:|---:|---:|---:|",
+        "| one record a request, pipelined, µs a request | 30.0 | 90.0 | 60.0 | 5.00 | 0.50 | **1.50** | 0.70 |",
+        "| compaction, records of 200 B, s a GB | 3.00 |  | 2.00† |  | **1.50** |  | 1.00 |",
+        "",
+        "† Not yet steady when its time to warm up ran out.",
+    ]
+
+
+def test_a_lower_rate_is_a_loss_and_a_paced_load_has_no_rate(results):
+    assert tables.rates(results, 1).splitlines()[2:] == [
+        "| one record a request, pipelined | 8,000 | 20,000 | 10,000 | 50,000 | **0.80** | 2.00 |"
+    ]
+    assert tables.figures(results, tables.CLIENT_TABLE).endswith("| produce, records/s | 100 | 200 | **0.50** |")
+
+
+def test_a_higher_latency_is_a_loss(results):
+    assert tables.latencies(results, 1).splitlines()[2:] == [
+        "| one record a request, pipelined, p50 | 2.00 | 1.00 | **2.00** |",
+        "| one record a request, pipelined, p99 | 3.00 | 6.00 | 0.50 |",
+    ]
+
+
+def test_another_commit_gets_a_ratio_of_its_own():
+    results = Results(loads={1: {"1kb": {"Barnabas": outcome(1, 1100), "6defb92": outcome(1, 1000)}}})
+    head, _, line = tables.rates(results, 1).splitlines()
+    assert head.endswith("| Barnabas | 6defb92 | ours ÷ 6defb92 |")
+    assert line.endswith("| 1,100 | 1,000 | 1.10 |")
+
+
+def test_the_warm_up_table_gives_seconds_and_cold_figures(results):
+    assert "| one record a request, pipelined, three replicas | 12.0 | 12.0 | 5.0 | 5.0 |" in tables.warm_ups(results)
+
+
+def test_results_come_back_from_their_file(results, tmp_path):
+    results.save(tmp_path / "run.json")
+    assert Results.read(tmp_path / "run.json") == results
+
+
+def test_a_file_of_an_earlier_commit_is_one_table(tmp_path):
+    (tmp_path / "old.json").write_text(json.dumps({"Barnabas": {"idle broker, MB": 38.73}}))
+    assert "| idle broker, MB | 38.7 |" in tables.document(Results.read(tmp_path / "old.json"))
+
+
+@pytest.fixture
+def copies(tmp_path):
+    for page in pages.PAGES:
+        (tmp_path / page.name).write_bytes(page.read_bytes())
+    return tuple(tmp_path / page.name for page in pages.PAGES)
+
+
+def test_publishing_fills_the_real_pages_and_changes_nothing_else(results, copies):
+    pages.publish(results, copies)
+    readme, manual = (page.read_text(encoding="utf-8") for page in copies)
+    assert "| one record a request, pipelined, µs a request | 30.0 | 60.0 | 0.50 | **0.80** |" in readme
+    assert f"| {tables.START} | 0.500 | 5.00 | 0.10 |  |" in readme
+    assert tables.cpu(results, 3) in manual
+    blanks = dict.fromkeys(tables.blocks(results), "")
+    for page, text in zip(pages.PAGES, (readme, manual), strict=True):
+        assert pages.filled(text, blanks) == pages.filled(page.read_text(encoding="utf-8"), blanks)
+
+
+@pytest.mark.parametrize(
+    "spoil",
+    [
+        pytest.param(lambda results: results.loads.pop(3), id="a table is missing"),
+        pytest.param(lambda results: results.versions.pop("Kafka"), id="without Kafka"),
+        pytest.param(lambda results: results.failures.update(kill="no leader"), id="a step failed"),
+    ],
+)
+def test_an_incomplete_run_changes_no_page(results, copies, spoil):
+    spoil(results)
+    with pytest.raises(pages.Incomplete):
+        pages.publish(results, copies)
+    assert [page.read_bytes() for page in copies] == [page.read_bytes() for page in pages.PAGES]
+
+
+def test_the_manual_names_every_load():
+    manual = pages.PAGES[1].read_text(encoding="utf-8")
+    assert [name for name in LOADS if f"`{name}`" not in manual] == []
