@@ -108,7 +108,9 @@ def _boxes(frame: Frame, total: int, left: float, top: float) -> Iterator[str]:
 def _colour(name: str) -> str:
     """By the folder of the function's file, which stands in parentheses; functions made at run time are the codec's."""
     place = name.rpartition("(")[2]
-    return COLOURS.get("protocol" if place.startswith("<") else place.removeprefix("barnabas/").partition("/")[0], OTHER)
+    return COLOURS.get(
+        "protocol" if place.startswith("<") else place.removeprefix("barnabas/").partition("/")[0], OTHER
+    )
 
 
 def main(file: str, name: str = "1kb") -> None:

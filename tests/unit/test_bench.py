@@ -8,6 +8,7 @@ import os
 import time
 
 import pytest
+
 from bench import turns
 from bench.report import pages, tables
 from bench.report.results import Outcome, Results
