@@ -93,10 +93,13 @@ lint: $(VENV)/installed-dev
 
 check: test lint test-long interop
 
-# Measures Barnabas, and Apache Kafka if Java is installed. ONLY="NAME ..." picks benchmarks; see docs/reference/performance.md.
+# Compares Barnabas with a warm Apache Kafka, in 20 minutes. docs/reference/performance.md explains the variables.
+bench: BENCH_JSON = $(or $(JSON),.barnabas/bench.json)
 bench: $(VENV)/installed-dev
 	$(COMPILE)
-	$(BIN)/python -m bench $(if $(ONLY),--only $(ONLY)) $(if $(SECONDS),--seconds $(SECONDS)) $(if $(JSON),--json $(JSON))
+	$(BIN)/python -m bench $(if $(ONLY),--only $(ONLY)) $(if $(AGAINST),--against $(AGAINST)) --json $(BENCH_JSON) \
+		$(if $(SECONDS),--seconds $(SECONDS)) $(if $(MINUTES),--minutes $(MINUTES))
+	$(if $(PUBLISH),$(BIN)/python -m bench --publish $(BENCH_JSON))
 
 format: $(VENV)/installed-dev
 	$(BIN)/ruff format $(SOURCES)

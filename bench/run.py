@@ -25,8 +25,10 @@ from bench.workloads.topics import TooSlow
 
 Scenario = Callable[[Contender, Figures], None]
 
-LOAD_SECONDS = {1: 48.0, 3: 65.0}
+LOAD_SECONDS = {1: 45.0, 3: 55.0}
 """What a load usually takes on so many nodes, for all contenders together, once Kafka has run another load."""
+COLD_SECONDS = 110.0
+"""What three new JVMs need on top of that, to start and to run their first load."""
 OTHER_SECONDS = {"kill": 100.0, CLIENT_TABLE: 110.0}
 TURNS_SECONDS = 40.0
 """What a load takes apart from Kafka's warm-up."""
@@ -56,12 +58,12 @@ class Run:
             with self._step("start"):
                 self._add(NODE_TABLE, lifecycle.starts(real))
         later = sum(OTHER_SECONDS.get(name, 0.0) for name in names)
-        later += sum(LOAD_SECONDS[nodes] * len(chosen) for nodes, chosen in loads.items())
-        for nodes, chosen in loads.items():
-            later -= LOAD_SECONDS[nodes] * len(chosen)
-            if chosen:
-                with self._step(f"nodes: {nodes}"):
-                    self._loads(self.contenders if nodes == 1 else real, nodes, chosen, later)
+        expected = {n: LOAD_SECONDS[n] * len(chosen) + COLD_SECONDS * (n == 3) for n, chosen in loads.items() if chosen}
+        later += sum(expected.values())
+        for nodes, seconds in expected.items():
+            later -= seconds
+            with self._step(f"nodes: {nodes}"):
+                self._loads(self.contenders if nodes == 1 else real, nodes, loads[nodes], later)
         if "kill" in names:
             with self._step("kill"):
                 self._add(NODE_TABLE, {each.name: lifecycle.failover(each) for each in compiled})

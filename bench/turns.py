@@ -44,6 +44,7 @@ def paused_clusters(contenders: Sequence[Contender], nodes: int) -> Iterator[lis
 
 def warm(driver: Driver, most_seconds: float) -> WarmUp:
     """Run the driver's load until its cluster is steady."""
+    driver.lead_in(0)
     least = driver.cluster.contender.least_warm_seconds
     most = most_seconds if least else min(most_seconds, MOST_WITHOUT_JIT)
     warmed = warm_up(partial(driver.window, WINDOW_SECONDS), least, most)

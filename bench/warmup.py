@@ -15,7 +15,7 @@ from typing import Protocol
 
 WINDOW_SECONDS = 0.5
 TOLERANCE = 0.05
-COMPILER_SHARE = 0.03
+COMPILER_SHARE = 0.05
 """Of the server's CPU. A JVM never stops compiling altogether."""
 LEAST_SPAN, MOST_SPAN = 2, 8
 """How many windows are compared with as many before them: a third of all, within these bounds."""
@@ -43,8 +43,8 @@ class Window:
 
     @property
     def cost(self) -> float:
-        """Seconds of the server's CPU for one unit."""
-        return self.cpu_seconds / self.count
+        """Seconds of the server's CPU for one unit. Compilers are left out: after hours, they would be idle."""
+        return (self.cpu_seconds - self.compiler_seconds) / self.count
 
 
 @dataclass(frozen=True, slots=True)

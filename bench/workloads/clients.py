@@ -122,7 +122,7 @@ class Backlog:
     """One consumer that reads a topic from its beginning to its end, again and again. It fills the topic first."""
 
     def __init__(self, bootstrap: str, size: int, count: int) -> None:
-        self._filler = Stream(bootstrap, size, 20_000, {"linger.ms": 1000, "batch.size": 1 << 17})
+        self._filler = Stream(bootstrap, size, 20_000, {"linger.ms": 20, "batch.size": 1 << 17})
         # By default the client would rest for a second whenever its queue is full, and for half at a partition's end.
         settings = {"fetch.queue.backoff.ms": 1, "fetch.wait.max.ms": 5, "queued.max.messages.kbytes": 1 << 18}
         self._consumer = _consumer(bootstrap, "backlog", settings)

@@ -52,6 +52,10 @@ def test_steadiness(windows, steady):
     assert is_steady(windows) is steady
 
 
+def test_a_jvm_is_not_billed_for_its_compilers():
+    assert window(100, compiling=0.04).cost == pytest.approx(96e-6)
+
+
 def test_a_warm_up_goes_on_past_an_early_plateau():
     jvm = [window(200)] * 6 + [window(cost) for cost in (150, 100, 70)] + [window()] * 30
     assert warmed(jvm).windows[-1].cost == pytest.approx(200e-6)
