@@ -12,6 +12,7 @@ from barnabas.broker.client_metrics.wiring import wire_client_metrics
 from barnabas.broker.context import BrokerContext
 from barnabas.broker.groups.late_requests import LateRequests
 from barnabas.broker.groups.wiring import wire_groups
+from barnabas.broker.handler_config import HandlerConfig
 from barnabas.broker.log_directories import LogDirectories
 from barnabas.broker.log_dirs.wiring import LogDirs
 from barnabas.broker.produce.schema_validation import schema_checks
@@ -39,6 +40,7 @@ class BrokerParts(BrokerContext):
         nursery: trio.Nursery,
     ) -> None:
         super().__init__(settings, environment, directories, metadata, metrics, nursery)
+        self.config: Final = HandlerConfig(settings)
         self.replication: Final = Replication(self)
         self.cleaner: Final = wire_cleanup(self)
         self.log_dirs: Final = LogDirs(self)

@@ -67,3 +67,10 @@ def test_what_is_forwarded() -> None:
 def test_controllers_decide_nothing_else() -> None:
     with pytest.raises(LocalProtocolError, match="does not decide PRODUCE"):
         decision_of(ApiKey.PRODUCE)
+
+
+@pytest.mark.parametrize("package", [broker, controller])
+def test_no_handler_reads_settings_at_its_first_request(package: object) -> None:
+    """The node would already have reported them as having no effect."""
+    handlers = (Path(package.__file__).parent / "handlers").rglob("*.py")
+    assert [path.name for path in handlers if "parts.settings" in path.read_text()] == []

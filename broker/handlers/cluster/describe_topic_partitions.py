@@ -23,7 +23,7 @@ _Response = DescribeTopicPartitionsResponse
 
 
 def make_handler(parts: BrokerParts) -> Handler:
-    return DescribeTopicPartitionsHandler(parts.cache, parts.settings.int("max.request.partition.size.limit")).handle
+    return DescribeTopicPartitionsHandler(parts.cache, parts.config.max_partitions_described).handle
 
 
 class DescribeTopicPartitionsHandler:

@@ -35,7 +35,7 @@ _ELECTION_SECONDS: Final = 0.6
 
 
 def make_handler(parts: BrokerParts) -> Handler:
-    creation = parts.topic_creation if parts.settings.bool("auto.create.topics.enable") else None
+    creation = parts.topic_creation if parts.config.creates_topics else None
     return MetadataHandler(
         parts.cache, parts.cluster_id, parts.rng, creation, parts.replication.lost_leaders, parts.relay.turns_away
     ).handle_soon

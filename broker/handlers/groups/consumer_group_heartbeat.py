@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from barnabas.broker.coordinators.settings import consumer_config
 from barnabas.broker.handlers.groups.group_requests import caller_of, consumer_protocol, submit
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -29,7 +28,7 @@ if TYPE_CHECKING:
 
 def make_handler(parts: BrokerParts) -> Handler:
     return parts.late_requests.noting(
-        ConsumerGroupHeartbeatHandler(parts.groups, consumer_config(parts.settings), consumer_protocol(parts)).handle
+        ConsumerGroupHeartbeatHandler(parts.groups, parts.config.consumer_groups, consumer_protocol(parts)).handle
     )
 
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 def consumer_protocol(parts: BrokerParts) -> Callable[[], bool]:
     """Returns whether the cluster and this node have the protocol of KIP-848."""
-    is_enabled = "consumer" in parts.settings.list("group.coordinator.rebalance.protocols")
+    is_enabled = parts.config.has_consumer_protocol
     return lambda: is_enabled and parts.cache.image.features.level(GROUP_VERSION) >= 1
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from barnabas.broker.coordinators.settings import group_config
 from barnabas.broker.handlers.groups.group_requests import caller_of, submit
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -31,7 +30,7 @@ _OF_THE_REQUEST: Final = (
 
 
 def make_handler(parts: BrokerParts) -> Handler:
-    return parts.late_requests.noting(JoinGroupHandler(parts.groups, group_config(parts.settings)).handle)
+    return parts.late_requests.noting(JoinGroupHandler(parts.groups, parts.config.groups).handle)
 
 
 class JoinGroupHandler:

@@ -40,7 +40,7 @@ _WITH_NEW_LEADER: Final = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LE
 def make_handler(parts: BrokerParts) -> Handler:
     return FetchHandler(
         parts.replicas,
-        max_bytes=parts.settings.int("fetch.max.bytes"),
+        max_bytes=parts.config.fetch_max_bytes,
         metadata_log=MetadataLogReader(parts.quorum, parts.inter_broker_listener).handle,
         quota_of=consumer_quota,
     ).handle

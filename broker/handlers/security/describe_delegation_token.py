@@ -25,7 +25,7 @@ class DescribeDelegationTokenHandler:
 
     def __init__(self, parts: BrokerParts) -> None:
         self._cache: Final = parts.cache
-        self._secret: Final = parts.settings.optional_str("delegation.token.secret.key")
+        self._secret: Final = parts.config.delegation_token_secret
 
     def handle(self, request: Request[DescribeDelegationTokenRequest]) -> None:
         """An owners list of None means all owners, and an empty list means no owners."""

@@ -29,7 +29,7 @@ def make_handler(parts: BrokerParts) -> Handler:
     return InitProducerIdHandler(
         parts.transactions.producer_ids,
         parts.transactions.coordinators,
-        max_timeout_ms=parts.settings.int("transaction.max.timeout.ms"),
+        max_timeout_ms=parts.config.transaction_max_timeout_ms,
     ).handle
 
 

@@ -60,7 +60,7 @@ class WriteTxnMarkersHandler:
     def of(cls, parts: BrokerParts) -> WriteTxnMarkersHandler:
         return cls(
             parts.replicas,
-            timeout=parts.settings.seconds("request.timeout.ms"),
+            timeout=parts.config.request_timeout,
             group_topic=parts.groups.topic,
             end_in_groups=parts.transactions.end_in_groups,
         )

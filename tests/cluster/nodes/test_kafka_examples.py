@@ -30,6 +30,7 @@ WITHOUT_EFFECT = {
     "socket.receive.buffer.bytes",
     "socket.send.buffer.bytes",
 }
+READ_BY_HANDLERS = "\nauto.create.topics.enable=false\nfetch.max.bytes=2000000\ntransaction.max.timeout.ms=60000\n"
 
 
 @contextmanager
@@ -62,6 +63,7 @@ def test_nodes_start_with_them(files: list[str], tmp_path: Path) -> None:
         for name in files:
             config = tmp_path / f"{name}.properties"
             text = EXAMPLES[name].replace("/tmp/", f"{tmp_path}/")
+            text += "" if name == "controller" else READ_BY_HANDLERS
             config.write_text(text.replace(":9092", f":{port}").replace(":9093", f":{port + CONTROLLER_OFFSET}"))
             first = ["--standalone"] if name in ("controller", "server") else []
             assert run_here("format", "--config", str(config), "--cluster-id", "one", *first).returncode == 0
