@@ -13,11 +13,11 @@ A feature wires itself. It takes the context, makes its own objects, and registe
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from dataclasses import replace
 from functools import partial
 from typing import Final
 
 import trio
+from msgspec.structs import replace
 
 from barnabas.broker.background import EventLoopBackground
 from barnabas.broker.channels.controller_channel import ControllerChannel, NodeAddress

@@ -10,8 +10,9 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import fields, replace
 from typing import Any, Final
+
+from msgspec.structs import replace
 
 from barnabas.broker.fetch.replication_throttle import RATES
 from barnabas.broker.reconfiguration import CHANGEABLE, OF_LISTENER, ChangeableSettings
@@ -39,7 +40,7 @@ _NO_WAY_BACK: Final = frozenset({"log.flush.scheduler.interval.ms"})
 
 _BROKER_ID: Final = re.compile(r"[+-]?0*[0-9]{1,10}")
 
-_LOG_FIELDS: Final = {field.name.replace("_", "."): field.name for field in fields(LogConfig)}
+_LOG_FIELDS: Final = {name.replace("_", "."): name for name in LogConfig.__struct_fields__}
 """The topic settings that logs use, and their fields."""
 
 Synonym = tuple[str, str | None, ConfigSource]

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
+
+import msgspec
 
 from barnabas.server.settings.endpoints import ListenerAddress
 
 
-@dataclass(frozen=True, slots=True)
-class BrokerHandle:
+class BrokerHandle(msgspec.Struct, frozen=True):
     """A broker that has bound its listeners. `ready` says whether it serves, and `wait_ready` waits for that."""
 
     broker_id: int

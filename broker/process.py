@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
-from dataclasses import replace
 from functools import partial
 from typing import TypeAlias
 
 import trio
+from msgspec.structs import replace
 
 from barnabas.broker.broker import Broker
 from barnabas.broker.handle import BrokerHandle

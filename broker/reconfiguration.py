@@ -11,8 +11,9 @@ part writes into its errors. So a reason is passed on only if the part gives the
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from dataclasses import dataclass, field
 from typing import Final
+
+import msgspec
 
 from barnabas.client.authentication.jaas import unescaped
 from barnabas.metadata.configs import ConfigsImage
@@ -188,12 +189,11 @@ def is_listeners(name: str) -> bool:
     return name in _LISTENERS or (name.startswith(OF_LISTENER) and not is_limit(name))
 
 
-@dataclass(slots=True)
-class _Part:
+class _Part(msgspec.Struct):
     concerns: Callable[[str], bool]
     prepare: Prepare
     attempt: Try | None
-    values: dict[str, str] = field(default_factory=dict)
+    values: dict[str, str] = msgspec.field(default_factory=dict)
     """The values in effect that requests have set."""
 
 

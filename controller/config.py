@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
+
+import msgspec
+from msgspec.structs import replace
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BalancerConfig:
+class BalancerConfig(msgspec.Struct, frozen=True, kw_only=True):
     """The configuration of the balancer. Times are in seconds.
 
     `rate`: the bytes per second that each broker may copy for the balancer. `interval`: the time between two load

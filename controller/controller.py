@@ -14,9 +14,10 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
 from importlib import import_module
 from typing import Any, Final
+
+import msgspec
 
 from barnabas.controller.brokers.registration import fence
 from barnabas.controller.config import ControllerConfig
@@ -66,8 +67,7 @@ _MODULES: Final = {
 """Imported at the start, so that no decision fails because too many files are open."""
 
 
-@dataclass(slots=True)
-class Counts:
+class Counts(msgspec.Struct):
     """The decisions of this node as the active controller, since it started."""
 
     elections: int = 0

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+
+import msgspec
 
 from barnabas.controller.driver import ControllerDriver
 from barnabas.server.quorum.handlers import QuorumHandlers
 from barnabas.server.requests.dispatch import ApiTable
 
 
-@dataclass(frozen=True, slots=True)
-class ControllerParts:
+class ControllerParts(msgspec.Struct, frozen=True):
     """`leader_id` returns the active controller, or -1 if none is known. `table` has the handlers."""
 
     driver: ControllerDriver

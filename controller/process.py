@@ -11,11 +11,12 @@ number of nodes can run in one event loop.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+import msgspec
 import trio
+from msgspec.structs import replace
 
 from barnabas.controller.controller import Controller
 from barnabas.controller.driver import ControllerDriver
@@ -67,8 +68,7 @@ _DRAIN_SECONDS: Final = 0.5
 _HANDOVER_SECONDS: Final = 0.5
 
 
-@dataclass(frozen=True, slots=True)
-class ControllerHandle:
+class ControllerHandle(msgspec.Struct, frozen=True):
     """A running controller.
 
     `ready` says whether a leader is known and everything is replayed. `wait_ready` waits until that is first true.
@@ -87,8 +87,7 @@ class ControllerHandle:
     quorum: Quorum
 
 
-@dataclass(frozen=True, slots=True)
-class MetadataHome:
+class MetadataHome(msgspec.Struct, frozen=True):
     """The directory of the metadata log, and its owner. This process has locked it."""
 
     disk: Disk

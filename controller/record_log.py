@@ -7,9 +7,10 @@ into one batch, or it is refused. All others are split.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from itertools import accumulate
 from typing import Protocol
+
+import msgspec
 
 from barnabas.metadata.records import MetadataRecord, encode_record
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -39,8 +40,7 @@ class QuorumLog(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
-class PreparedAppend:
+class PreparedAppend(msgspec.Struct, frozen=True):
     """Encoded records, and the last offset of each batch that they will make."""
 
     quorum: QuorumLog

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Final
 
+import msgspec
 import trio
 
 from barnabas.client.network.connection import ConnectionLost
@@ -25,8 +25,7 @@ _RETRY_SECONDS: Final = 0.25
 _REQUEST_SECONDS: Final = 5.0
 
 
-@dataclass(frozen=True, slots=True)
-class ControllerIdentity:
+class ControllerIdentity(msgspec.Struct, frozen=True):
     """The data with which a controller registers."""
 
     node_id: int

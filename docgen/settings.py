@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import replace
 from typing import Final
+
+from msgspec.structs import replace
 
 from barnabas.broker.dynamic_config import dynamic_broker_configs
 from barnabas.broker.fetch.replication_throttle import RATES

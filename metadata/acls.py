@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
 from typing import TypeAlias
 
+import msgspec
 from immutables import Map
 
 from barnabas.metadata.records import (
@@ -19,12 +19,11 @@ from barnabas.protocol.acls import ANYTHING, Acl, AclOperation, AclPattern, AclP
 Pattern: TypeAlias = tuple[AclResource, AclPattern, str]
 
 
-@dataclass(frozen=True, slots=True)
-class AclsImage:
+class AclsImage(msgspec.Struct, frozen=True):
     """See the module's text."""
 
-    by_id: Map[bytes, Acl] = field(default=Map())
-    _by_pattern: Map[Pattern, frozenset[Acl]] = field(default=Map())
+    by_id: Map[bytes, Acl] = msgspec.field(default=Map())
+    _by_pattern: Map[Pattern, frozenset[Acl]] = msgspec.field(default=Map())
 
     @classmethod
     def of(cls, acls: Iterable[Acl]) -> AclsImage:

@@ -11,8 +11,10 @@ The answer to CreateDelegationToken is kept without the token's password, which 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
 from typing import Final
+
+import msgspec
+from msgspec.structs import replace
 
 from barnabas.metadata.records import MetadataRecord, NoOpRecord
 from barnabas.protocol import codec
@@ -42,8 +44,7 @@ def without_password(request: NoOpRecord) -> NoOpRecord:
     return replace(request, api_key=TOKEN_WITHOUT_PASSWORD, answer=codec.encode(answer, request.version))
 
 
-@dataclass(frozen=True, slots=True)
-class AnsweredImage:
+class AnsweredImage(msgspec.Struct, frozen=True):
     """See the module."""
 
     requests: tuple[NoOpRecord, ...] = ()

@@ -11,9 +11,10 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable
-from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final
+
+import msgspec
 
 from barnabas.metadata.acls import AclsImage
 from barnabas.protocol.acls import (
@@ -34,8 +35,7 @@ _IMPLIED_BY: Final = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class Decision:
+class Decision(msgspec.Struct, frozen=True):
     """`acl` is the ACL that decided. If there is none, `reason` names the rule that decided."""
 
     allowed: bool
@@ -51,8 +51,7 @@ _NO_ACL: Final = {
 _NOT_ALLOWED: Final = Decision(False, "no ACL allows it")
 
 
-@dataclass(frozen=True, slots=True)
-class Authorizer:
+class Authorizer(msgspec.Struct, frozen=True):
     """The rules of one cluster. Principals are written like `User:alice`."""
 
     super_users: frozenset[str] = frozenset()

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
+import msgspec
 from immutables import Map
+from msgspec.structs import replace
 
 from barnabas.metadata.records import (
     DIRECTORY_LOST,
@@ -32,8 +33,7 @@ def is_known(directory_id: bytes | None) -> bool:
     return directory_id not in (None, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BrokerRegistration:
+class BrokerRegistration(msgspec.Struct, frozen=True, kw_only=True):
     """A broker as the controller knows it; `endpoints` by listener name, `features` by feature name.
 
     `epoch` is the offset at which the registration was decided, so a later registration always has a greater one. A
@@ -130,8 +130,7 @@ class BrokerRegistration:
         return self.directories[0] if len(self.directories) == 1 else DIRECTORY_MIGRATING
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ControllerRegistration:
+class ControllerRegistration(msgspec.Struct, frozen=True, kw_only=True):
     """A controller process; `endpoints` by listener name, `features` by feature name."""
 
     id: int
@@ -159,12 +158,11 @@ class ControllerRegistration:
         )
 
 
-@dataclass(frozen=True, slots=True)
-class ClusterImage:
+class ClusterImage(msgspec.Struct, frozen=True):
     """All registered nodes, by id."""
 
-    brokers: Map[int, BrokerRegistration] = field(default=Map())
-    controllers: Map[int, ControllerRegistration] = field(default=Map())
+    brokers: Map[int, BrokerRegistration] = msgspec.field(default=Map())
+    controllers: Map[int, ControllerRegistration] = msgspec.field(default=Map())
 
     def broker(self, broker_id: int) -> BrokerRegistration | None:
         """The registration of one broker."""

@@ -7,9 +7,9 @@ there, and the unusable one goes into `unusable`.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
 from enum import IntEnum
 
+import msgspec
 from immutables import Map
 
 from barnabas.metadata.records import ConfigRecord, MetadataRecord, ResourceType
@@ -32,12 +32,11 @@ class AlterOperation(IntEnum):
     SUBTRACT = 3
 
 
-@dataclass(frozen=True, slots=True)
-class ConfigsImage:
+class ConfigsImage(msgspec.Struct, frozen=True):
     """The configuration of every resource that has any."""
 
-    by_resource: Map[ResourceKey, Map[str, str]] = field(default=Map())
-    unusable: Map[ResourceKey, Map[str, str]] = field(default=Map())
+    by_resource: Map[ResourceKey, Map[str, str]] = msgspec.field(default=Map())
+    unusable: Map[ResourceKey, Map[str, str]] = msgspec.field(default=Map())
 
     def of(self, resource_type: int, name: str) -> Map[str, str]:
         """The values in effect that were set for this resource itself, without defaults."""

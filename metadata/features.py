@@ -7,8 +7,8 @@ level of 0 is the same as no level. A feature is listed here once it works, neve
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
 
+import msgspec
 from immutables import Map
 
 from barnabas.metadata.records import FeatureLevelRecord, FeatureRange, MetadataRecord
@@ -52,11 +52,10 @@ NEW_CLUSTER_LEVELS: Mapping[str, int] = {
 """The levels that a new cluster starts with. The level of kraft.version is in the log's own control records."""
 
 
-@dataclass(frozen=True, slots=True)
-class FeaturesImage:
+class FeaturesImage(msgspec.Struct, frozen=True):
     """The finalised level of each feature, by name; levels of 0 are left out."""
 
-    levels: Map[str, int] = field(default=Map())
+    levels: Map[str, int] = msgspec.field(default=Map())
 
     def level(self, name: str) -> int:
         """The finalised level of a feature; 0 where it is not in use."""

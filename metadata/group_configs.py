@@ -10,17 +10,17 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
+
+import msgspec
 
 from barnabas.metadata.setting_values import Value
 from barnabas.metadata.topic_configs import TopicConfig
 from barnabas.protocol.errors import ErrorCode, WireError
 
 
-@dataclass(frozen=True, slots=True)
-class GroupConfig:
+class GroupConfig(msgspec.Struct, frozen=True):
     """One configuration key of groups. `lowest` and `highest` are the names of brokers' settings; `above` is the key of
     groups whose value must be smaller."""
 

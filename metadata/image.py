@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
+import msgspec
+
 from barnabas.metadata.acls import AclsImage
 from barnabas.metadata.answered import AnsweredImage
 from barnabas.metadata.cluster import ClusterImage
@@ -21,8 +23,7 @@ from barnabas.metadata.topics import TopicsImage
 from barnabas.metadata.users import UsersImage
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ProducerIdsImage:
+class ProducerIdsImage(msgspec.Struct, frozen=True, kw_only=True):
     """The next block of producer ids starts at `next_producer_id`. The other fields say who got the last block."""
 
     next_producer_id: int = 0

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from barnabas.metadata.records import LogEpochsRecord, MetadataRecord
 
@@ -17,8 +18,7 @@ MOST: Final = 1000
 """Only the first epoch and this many of the latest are kept."""
 
 
-@dataclass(frozen=True, slots=True)
-class LogEpochs:
+class LogEpochs(msgspec.Struct, frozen=True):
     """`epochs` in ascending order, and the offset at which each began."""
 
     epochs: tuple[int, ...] = ()

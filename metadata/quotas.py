@@ -8,9 +8,9 @@ users, client ids or addresses that have none of their own.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
 from typing import Final, TypeAlias
 
+import msgspec
 from immutables import Map
 
 from barnabas.metadata.records import ClientQuotaRecord, MetadataRecord
@@ -33,11 +33,10 @@ def entity_of(names: Mapping[str, str | None]) -> Entity:
     return tuple(sorted(names.items(), key=lambda item: item[0]))
 
 
-@dataclass(frozen=True, slots=True)
-class QuotasImage:
+class QuotasImage(msgspec.Struct, frozen=True):
     """The limits of each entity, by key. Entities without limits are left out."""
 
-    limits: Map[Entity, Map[str, float]] = field(default=Map())
+    limits: Map[Entity, Map[str, float]] = msgspec.field(default=Map())
 
     def of(self, entity: Entity) -> Map[str, float]:
         """An entity's own limits by key."""

@@ -17,12 +17,11 @@ are -1 where there is none; a tuple of replicas keeps the order of preference.
 
 from __future__ import annotations
 
-import dataclasses
-from dataclasses import dataclass
 from enum import IntEnum
 from typing import Any, ClassVar, cast
 
 import msgpack
+import msgspec
 
 NO_LEADER = -1
 NO_LEADER_CHANGE = -2
@@ -71,8 +70,7 @@ class ResourceType(IntEnum):
     GROUP = 32
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Endpoint:
+class Endpoint(msgspec.Struct, frozen=True, kw_only=True):
     """Where a node listens, under a listener's name.
 
     `security_protocol`: 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL.
@@ -84,8 +82,7 @@ class Endpoint:
     security_protocol: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FeatureRange:
+class FeatureRange(msgspec.Struct, frozen=True, kw_only=True):
     """The levels of one feature that a node supports, both ends included."""
 
     name: str
@@ -93,8 +90,7 @@ class FeatureRange:
     max_supported: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RegisterBrokerRecord:
+class RegisterBrokerRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A broker joined or rejoined the cluster. The record replaces any earlier registration of the same id."""
 
     TYPE: ClassVar[int] = 0
@@ -112,8 +108,7 @@ class RegisterBrokerRecord:
     cordoned_log_dirs: tuple[bytes, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class UnregisterBrokerRecord:
+class UnregisterBrokerRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A broker was taken out of the cluster."""
 
     TYPE: ClassVar[int] = 1
@@ -122,8 +117,7 @@ class UnregisterBrokerRecord:
     broker_epoch: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class TopicRecord:
+class TopicRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A topic was created; its partitions follow as `PartitionRecord`s."""
 
     TYPE: ClassVar[int] = 2
@@ -132,8 +126,7 @@ class TopicRecord:
     topic_id: bytes
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PartitionRecord:
+class PartitionRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The whole state of a partition.
 
     `directories` holds one directory id for each of `replicas`, in the same order. Kafka does not have the last five
@@ -166,8 +159,7 @@ class PartitionRecord:
     blank: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ConfigRecord:
+class ConfigRecord(msgspec.Struct, frozen=True, kw_only=True):
     """One configuration key of one resource was set, or deleted where `value` is None."""
 
     TYPE: ClassVar[int] = 4
@@ -178,8 +170,7 @@ class ConfigRecord:
     value: str | None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PartitionChangeRecord:
+class PartitionChangeRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The changes of a partition. None, or `NO_LEADER_CHANGE`, or -1 in `leader_recovery_state`, means no change.
 
     Every change raises the partition epoch by one. Naming a leader, even the current one, raises the leader epoch by
@@ -206,8 +197,7 @@ class PartitionChangeRecord:
     blank: bool | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RemoveTopicRecord:
+class RemoveTopicRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A topic was deleted, with its partitions and its configuration."""
 
     TYPE: ClassVar[int] = 9
@@ -215,8 +205,7 @@ class RemoveTopicRecord:
     topic_id: bytes
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class UserScramCredentialRecord:
+class UserScramCredentialRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A user has a new password for one mechanism of SCRAM. `stored_key` and `server_key` as in RFC 5802."""
 
     TYPE: ClassVar[int] = 11
@@ -229,8 +218,7 @@ class UserScramCredentialRecord:
     iterations: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RemoveUserScramCredentialRecord:
+class RemoveUserScramCredentialRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A user can no longer log in with this mechanism."""
 
     TYPE: ClassVar[int] = 22
@@ -239,8 +227,7 @@ class RemoveUserScramCredentialRecord:
     mechanism: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class DelegationTokenRecord:
+class DelegationTokenRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A delegation token was created, or its expiry time changed. Principals are written like `User:alice`."""
 
     TYPE: ClassVar[int] = 10
@@ -254,8 +241,7 @@ class DelegationTokenRecord:
     expiry_timestamp_ms: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RemoveDelegationTokenRecord:
+class RemoveDelegationTokenRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A delegation token has expired."""
 
     TYPE: ClassVar[int] = 26
@@ -263,8 +249,7 @@ class RemoveDelegationTokenRecord:
     token_id: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FeatureLevelRecord:
+class FeatureLevelRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A feature's finalised level; 0 disables the feature."""
 
     TYPE: ClassVar[int] = 12
@@ -273,8 +258,7 @@ class FeatureLevelRecord:
     feature_level: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ClientQuotaRecord:
+class ClientQuotaRecord(msgspec.Struct, frozen=True, kw_only=True):
     """Clients got a limit of one kind, or lost it where `value` is None. `entity` says which clients, as in
     `metadata.quotas`.
     """
@@ -286,8 +270,7 @@ class ClientQuotaRecord:
     value: float | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ProducerIdsRecord:
+class ProducerIdsRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A block of producer ids was given to a broker; `next_producer_id` is the first id not given out yet."""
 
     TYPE: ClassVar[int] = 15
@@ -297,8 +280,7 @@ class ProducerIdsRecord:
     next_producer_id: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BrokerRegistrationChangeRecord:
+class BrokerRegistrationChangeRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A broker was fenced or unfenced, began its controlled shutdown, or changed log directories (None: no change)."""
 
     TYPE: ClassVar[int] = 17
@@ -311,8 +293,7 @@ class BrokerRegistrationChangeRecord:
     cordoned_log_dirs: tuple[bytes, ...] | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class AccessControlEntryRecord:
+class AccessControlEntryRecord(msgspec.Struct, frozen=True, kw_only=True):
     """There is a new ACL. The numbers are those of `protocol.acls`."""
 
     TYPE: ClassVar[int] = 18
@@ -327,8 +308,7 @@ class AccessControlEntryRecord:
     permission_type: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RemoveAccessControlEntryRecord:
+class RemoveAccessControlEntryRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The ACL with this id was deleted."""
 
     TYPE: ClassVar[int] = 19
@@ -336,8 +316,7 @@ class RemoveAccessControlEntryRecord:
     id: bytes
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class NoOpRecord:
+class NoOpRecord(msgspec.Struct, frozen=True, kw_only=True):
     """Changes nothing in the cluster. It may identify a forwarded request that the accompanying records carry out."""
 
     TYPE: ClassVar[int] = 20
@@ -349,8 +328,7 @@ class NoOpRecord:
     """The response, encoded at that version."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RegisterControllerRecord:
+class RegisterControllerRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A controller process started; it replaces any earlier registration of the same id.
 
     `is_gone`: the controller is unregistered. The first release skips this field, and sees a controller without
@@ -367,8 +345,7 @@ class RegisterControllerRecord:
     is_gone: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class LogEpochsRecord:
+class LogEpochsRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The quorum's epochs before a snapshot, and the offset at which each began. Only snapshots have this record."""
 
     TYPE: ClassVar[int] = 1000
@@ -409,12 +386,14 @@ class _Layout:
     __slots__ = ("cls", "defaults", "names", "nested", "required")
 
     def __init__(self, cls: Any) -> None:
-        fields = dataclasses.fields(cls)
+        defaults = cls.__struct_defaults__  # of the last fields
         self.cls = cls
-        self.names: tuple[str, ...] = tuple(field.name for field in fields)
-        self.defaults: tuple[Any, ...] = tuple(field.default for field in fields)
+        self.names: tuple[str, ...] = cls.__struct_fields__
+        self.defaults: tuple[Any, ...] = (msgspec.NODEFAULT,) * (len(self.names) - len(defaults)) + defaults
         self.nested: dict[str, _Layout] = {name: _Layout(inner) for name, inner in getattr(cls, "NESTED", {}).items()}
-        self.required = frozenset(field.name for field in fields if field.default is dataclasses.MISSING)
+        self.required = frozenset(
+            name for name, default in zip(self.names, self.defaults, strict=True) if default is msgspec.NODEFAULT
+        )
 
     def to_map(self, value: Any) -> dict[int, Any]:
         written: dict[int, Any] = {}

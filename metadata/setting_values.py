@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass
 from functools import cache
 from math import inf
 from typing import Final, TypeAlias
+
+import msgspec
 
 Value: TypeAlias = bool | int | float | str | list[str]
 
@@ -36,8 +37,7 @@ class InvalidValue(ValueError):
         self.reason: Final = reason
 
 
-@dataclass(slots=True, frozen=True)
-class Limits:
+class Limits(msgspec.Struct, frozen=True):
     """The legal values of one type.
 
     `also` is legal outside the range. `filled`: a list or text must not be empty.

@@ -14,10 +14,11 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
 from enum import IntEnum
 from functools import cache
 from pathlib import Path
+
+import msgspec
 
 from barnabas.metadata.setting_values import InvalidValue, Limits, Value, limits_of, parse_value
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -41,8 +42,7 @@ class ConfigSource(IntEnum):
     DYNAMIC_GROUP_CONFIG = 8
 
 
-@dataclass(frozen=True, slots=True)
-class TopicConfig:
+class TopicConfig(msgspec.Struct, frozen=True):
     """One configuration key of topics.
 
     `valid` is Kafka's text for the legal values. `synonyms`: the brokers' names for this setting, each with the factor
@@ -86,8 +86,7 @@ class TopicConfig:
         return str(max(int(text) * factor, -1))
 
 
-@dataclass(frozen=True, slots=True)
-class EffectiveConfig:
+class EffectiveConfig(msgspec.Struct, frozen=True):
     """One key's value in effect, as text, and every place where it is set or has a default (`synonyms`), first the
     one in effect.
     """
@@ -99,8 +98,7 @@ class EffectiveConfig:
     """Name, value and source. The name is the one that is used at the source."""
 
 
-@dataclass(frozen=True, slots=True)
-class BrokerConfigs:
+class BrokerConfigs(msgspec.Struct, frozen=True):
     """The broker configuration as text, under the brokers' names for the settings.
 
     Requests set `own` for this broker and `default` for all brokers. `static` comes from the node's own properties.

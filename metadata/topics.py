@@ -14,6 +14,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import TypeVar
 
+import msgspec
 from immutables import Map
 from pyroaring import BitMap
 
@@ -34,8 +35,7 @@ PartitionKey = tuple[bytes, int]
 """A topic's id and a partition's index."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PartitionImage:
+class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """One partition's state. Tuples of broker ids keep their order; `directories` is parallel to `replicas`."""
 
     topic_id: bytes
@@ -59,7 +59,11 @@ class PartitionImage:
     """Whether an operator cancelled the last reassignment."""
     blank: bool = False
     """Whether it is known that the partition has never had a record."""
-    number: int = field(compare=False)
+    number: int
+    """The partition's place in this node's bitmaps. Other nodes may give it another, so `==` ignores it."""
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, PartitionImage) and self.to_record() == other.to_record()
 
     @classmethod
     def from_record(cls, record: PartitionRecord, number: int) -> PartitionImage:
@@ -185,8 +189,7 @@ class PartitionImage:
         return broker_id in self.isr or broker_id in self.elr or broker_id in self.last_known_elr
 
 
-@dataclass(frozen=True, slots=True)
-class Topic:
+class Topic(msgspec.Struct, frozen=True):
     """A topic; its partitions are numbered from 0 without a gap."""
 
     name: str

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
 
+import msgspec
 from immutables import Map
 from pyroaring import BitMap
 
@@ -19,8 +19,7 @@ from barnabas.metadata.records import (
 from barnabas.metadata.topics import PartitionImage, PartitionKey, Topic, TopicsImage, may_collide, squash
 
 
-@dataclass(frozen=True, slots=True)
-class LocalChanges:
+class LocalChanges(msgspec.Struct, frozen=True):
     """The consequences of a delta for the replicas of one broker. Each list has partitions in the order of their
     changes.
 
@@ -29,10 +28,10 @@ class LocalChanges:
     itself was deleted, they are in `deleted` instead, in their old state.
     """
 
-    leaders: list[PartitionImage] = field(default_factory=list)
-    followers: list[PartitionImage] = field(default_factory=list)
-    removed: list[PartitionImage] = field(default_factory=list)
-    deleted: list[PartitionImage] = field(default_factory=list)
+    leaders: list[PartitionImage] = msgspec.field(default_factory=list)
+    followers: list[PartitionImage] = msgspec.field(default_factory=list)
+    removed: list[PartitionImage] = msgspec.field(default_factory=list)
+    deleted: list[PartitionImage] = msgspec.field(default_factory=list)
 
     def __bool__(self) -> bool:
         return bool(self.leaders or self.followers or self.removed or self.deleted)

@@ -9,11 +9,12 @@ import base64
 import hashlib
 import hmac
 from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Final, TypeAlias
 
+import msgspec
 from immutables import Map
+from msgspec.structs import replace
 
 from barnabas.metadata.records import (
     DelegationTokenRecord,
@@ -74,12 +75,11 @@ def token_credential(secret: str, token_id: str, mechanism: int) -> UserScramCre
     return credential_of(token_id, mechanism, salt, key, LEAST_ITERATIONS)
 
 
-@dataclass(frozen=True, slots=True)
-class UsersImage:
+class UsersImage(msgspec.Struct, frozen=True):
     """The credentials by mechanism and user, and the tokens by their ids."""
 
-    credentials: Map[tuple[int, str], UserScramCredentialRecord] = field(default=Map())
-    tokens: Map[str, DelegationTokenRecord] = field(default=Map())
+    credentials: Map[tuple[int, str], UserScramCredentialRecord] = msgspec.field(default=Map())
+    tokens: Map[str, DelegationTokenRecord] = msgspec.field(default=Map())
 
     def of(self, user: str) -> dict[int, UserScramCredentialRecord]:
         """A user's credentials by mechanism."""

@@ -10,9 +10,10 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from importlib.resources import files
 from typing import Any
+
+import msgspec
 
 from barnabas.protocol.message import MAX_VERSION, FieldFacts
 from barnabas.protocol.types import ZERO_UUID
@@ -24,16 +25,14 @@ INTEGER_TYPES = frozenset({"int8", "int16", "uint16", "int32", "uint32", "int64"
 SCALAR_TYPES = INTEGER_TYPES | {"bool", "float64", "string", "bytes", "records", "uuid"}
 
 
-@dataclass(frozen=True, slots=True)
-class StructSchema:
+class StructSchema(msgspec.Struct, frozen=True):
     """A struct inside a message: its fields, with nested structs by name."""
 
     name: str
     fields: tuple[FieldFacts, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class MessageSchema:
+class MessageSchema(msgspec.Struct, frozen=True):
     """A message. `structs` are all its nested structs, each listed after the structs that it contains."""
 
     name: str

@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from itertools import islice
 from typing import Final
+
+import msgspec
 
 from barnabas.protocol import codec
 from barnabas.protocol.errors import RemoteProtocolError
@@ -43,8 +44,7 @@ class CorruptCheckpoint(Exception):
     """A checkpoint is incomplete or has unexpected content."""
 
 
-@dataclass(frozen=True, slots=True)
-class Checkpoint:
+class Checkpoint(msgspec.Struct, frozen=True):
     """The content of a checkpoint: the `voters`, the values of its `records`, and the time of the last record in it."""
 
     voters: VoterSet | None

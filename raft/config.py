@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from barnabas.raft.voters import ReplicaKey, VoterEndpoint
 
 _FETCH_MAX_WAIT: Final = 0.5
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RaftConfig:
+class RaftConfig(msgspec.Struct, frozen=True, kw_only=True):
     """The time limits of the quorum, in seconds; the defaults are those of Kafka's `controller.quorum.*`.
 
     `election_timeout` (`election.timeout.ms`): a voter waits one to two times this long for an election to end.
@@ -51,8 +51,7 @@ class RaftConfig:
         return min(max(_FETCH_MAX_WAIT, self.fetch_timeout / 4), self.request_timeout / 2)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Identity:
+class Identity(msgspec.Struct, frozen=True, kw_only=True):
     """The identity of a member: `cluster_id`, its `key`, and its own controller `endpoints` (none on a broker).
 
     `listener` names the listener that the quorum talks over. `bootstrap` lists the servers to ask when the leader is

@@ -7,7 +7,8 @@ sent. A voter that forgot its vote could vote twice in an epoch and elect two le
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass
+
+import msgspec
 
 from barnabas.protocol.types import ZERO_UUID, parse_uuid, uuid_text
 from barnabas.raft.voters import ReplicaKey
@@ -20,8 +21,7 @@ class CorruptElectionState(Exception):
     """The file `quorum-state` cannot be read; the node must not start without knowing how it voted."""
 
 
-@dataclass(frozen=True, slots=True)
-class ElectionState:
+class ElectionState(msgspec.Struct, frozen=True):
     """The newest `epoch` seen, its leader if known, and whom this replica voted for in it, if it did."""
 
     epoch: int = 0

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TypeAlias
+
+import msgspec
 
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.messages import Request, Response
@@ -11,24 +12,21 @@ from barnabas.raft.ready import Payload, Sync
 from barnabas.raft.voters import VoterSet
 
 
-@dataclass(frozen=True, slots=True)
-class Started:
+class Started(msgspec.Struct, frozen=True):
     """The node has started. This is the first event, and it occurs once."""
 
     def __str__(self) -> str:
         return "Started"
 
 
-@dataclass(frozen=True, slots=True)
-class TimePassed:
+class TimePassed(msgspec.Struct, frozen=True):
     """The time from `next_deadline()` has been reached."""
 
     def __str__(self) -> str:
         return "TimePassed"
 
 
-@dataclass(frozen=True, slots=True)
-class RequestReceived:
+class RequestReceived(msgspec.Struct, frozen=True):
     """A peer has sent a request. Exactly one `Reply` with this `token` follows, at once or later."""
 
     token: object
@@ -38,8 +36,7 @@ class RequestReceived:
         return f"received {self.request}"
 
 
-@dataclass(frozen=True, slots=True)
-class ResponseReceived:
+class ResponseReceived(msgspec.Struct, frozen=True):
     """The answer to the `Message` with this correlation number."""
 
     correlation: int
@@ -49,8 +46,7 @@ class ResponseReceived:
         return f"received {self.response}"
 
 
-@dataclass(frozen=True, slots=True)
-class RequestFailed:
+class RequestFailed(msgspec.Struct, frozen=True):
     """The `Message` with this correlation number will get no answer.
 
     `unreachable` is True if nothing listens at that address or the connection broke, so the peer is most likely gone.
@@ -64,8 +60,7 @@ class RequestFailed:
         return f"RequestFailed({'unreachable' if self.unreachable else 'no answer'})"
 
 
-@dataclass(frozen=True, slots=True)
-class LeaderConnectionClosed:
+class LeaderConnectionClosed(msgspec.Struct, frozen=True):
     """The connection to the leader `leader_id` closed, and this node did not close it."""
 
     leader_id: int
@@ -74,8 +69,7 @@ class LeaderConnectionClosed:
         return f"LeaderConnectionClosed({self.leader_id})"
 
 
-@dataclass(frozen=True, slots=True)
-class Synced:
+class Synced(msgspec.Struct, frozen=True):
     """The records that `sync` asked for are on disk."""
 
     sync: Sync
@@ -84,8 +78,7 @@ class Synced:
         return f"Synced({self.sync.offset})"
 
 
-@dataclass(frozen=True, slots=True)
-class SnapshotWritten:
+class SnapshotWritten(msgspec.Struct, frozen=True):
     """A snapshot of the committed log before `end` is on disk, and so is this part of the log.
 
     `trim_to`: the end of an older snapshot. The log before it is no longer needed.
@@ -98,8 +91,7 @@ class SnapshotWritten:
         return f"SnapshotWritten({self.end}{'' if self.trim_to is None else f' trim to {self.trim_to}'})"
 
 
-@dataclass(frozen=True, slots=True)
-class SnapshotInstalled:
+class SnapshotInstalled(msgspec.Struct, frozen=True):
     """The answer to `install`: the snapshot is complete and on disk, and has these `voters` (None if it is damaged)."""
 
     end: EpochOffset
@@ -109,8 +101,7 @@ class SnapshotInstalled:
         return f"SnapshotInstalled({self.end}{' damaged' if self.voters is None else ''})"
 
 
-@dataclass(frozen=True, slots=True)
-class Append:
+class Append(msgspec.Struct, frozen=True):
     """The application appends; only a leader may. Each payload becomes one batch, all or nothing."""
 
     payloads: tuple[Payload, ...]
@@ -119,8 +110,7 @@ class Append:
         return f"Append({sum(payload.count for payload in self.payloads)})"
 
 
-@dataclass(frozen=True, slots=True)
-class Resign:
+class Resign(msgspec.Struct, frozen=True):
     """Give up leadership, if this node has it. The process is stopping, or the application cannot go on as leader."""
 
     def __str__(self) -> str:

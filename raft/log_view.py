@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable
-from dataclasses import dataclass
 from typing import NamedTuple
+
+import msgspec
 
 from barnabas.raft.voters import VoterSet
 
@@ -25,8 +26,7 @@ class EpochOffset(NamedTuple):
         return f"{self.offset}@{self.epoch}"
 
 
-@dataclass(frozen=True, slots=True)
-class Batch:
+class Batch(msgspec.Struct, frozen=True):
     """A record batch at its place in the log: [`base_offset`, `next_offset`) in `epoch`.
 
     `data` belongs to the driver. `voters` is the voter set that a control batch carries, if it does.

@@ -7,16 +7,16 @@ knows no leader.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TypeAlias
+
+import msgspec
 
 from barnabas.protocol.errors import ErrorCode
 from barnabas.raft.log_view import Batch, EpochOffset
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class VoteRequest:
+class VoteRequest(msgspec.Struct, frozen=True, kw_only=True):
     """`candidate` asks `voter` for its vote in `epoch`, or with `pre_vote` whether it would get one.
 
     `log_end` is the end of the candidate's log. A pre-vote carries the sender's current epoch, and a vote carries the
@@ -41,8 +41,7 @@ class VoteRequest:
         return f"{kind}(epoch={self.epoch} candidate={self.candidate} voter={self.voter} log_end={self.log_end})"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BeginQuorumEpochRequest:
+class BeginQuorumEpochRequest(msgspec.Struct, frozen=True, kw_only=True):
     """`leader_id` tells `voter` that it leads `epoch`, and where it listens."""
 
     cluster_id: str | None
@@ -55,8 +54,7 @@ class BeginQuorumEpochRequest:
         return f"BeginQuorumEpoch(epoch={self.epoch} leader={self.leader_id})"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class EndQuorumEpochRequest:
+class EndQuorumEpochRequest(msgspec.Struct, frozen=True, kw_only=True):
     """`leader_id` resigns from `epoch` and names its preferred successors, the best first."""
 
     cluster_id: str | None
@@ -70,8 +68,7 @@ class EndQuorumEpochRequest:
         return f"EndQuorumEpoch(epoch={self.epoch} leader={self.leader_id} preferred=[{preferred}])"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FetchRequest:
+class FetchRequest(msgspec.Struct, frozen=True, kw_only=True):
     """`replica` has the log up to `offset`, ending in `last_epoch`, and asks for the records after that.
 
     `epoch` is the current epoch as far as the replica knows. `max_wait` is how many seconds the leader may wait for new
@@ -97,8 +94,7 @@ class FetchRequest:
         return f"Fetch(epoch={self.epoch} replica={self.replica} {at}{'' if self.wants_records else ' no records'})"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FetchSnapshotRequest:
+class FetchSnapshotRequest(msgspec.Struct, frozen=True, kw_only=True):
     """`replica` asks for the part of the snapshot `end` that begins at byte `position`."""
 
     cluster_id: str | None
@@ -115,8 +111,7 @@ class FetchSnapshotRequest:
         return f"FetchSnapshot(epoch={self.epoch} replica={self.replica} snapshot={self.end} position={self.position})"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class AddVoterRequest:
+class AddVoterRequest(msgspec.Struct, frozen=True, kw_only=True):
     """Asks the leader to add `voter`. Without `ack_when_committed` it answers once the change is in its log.
 
     It answers after `timeout` seconds at the latest.
@@ -131,8 +126,7 @@ class AddVoterRequest:
         return f"AddVoter({self.voter.key})"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RemoveVoterRequest:
+class RemoveVoterRequest(msgspec.Struct, frozen=True, kw_only=True):
     """Asks the leader to remove `voter` from the voter set."""
 
     cluster_id: str | None
@@ -142,8 +136,7 @@ class RemoveVoterRequest:
         return f"RemoveVoter({self.voter})"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class UpdateVoterRequest:
+class UpdateVoterRequest(msgspec.Struct, frozen=True, kw_only=True):
     """Tells the leader of `epoch` that the endpoints or supported versions of `voter` have changed."""
 
     cluster_id: str | None
@@ -154,8 +147,7 @@ class UpdateVoterRequest:
         return f"UpdateVoter(epoch={self.epoch} {self.voter.key})"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class VersionsRequest:
+class VersionsRequest(msgspec.Struct, frozen=True, kw_only=True):
     """A leader asks a future voter which levels of `kraft.version` it supports. This also shows that it is reachable.
 
     `cluster_id` and `node_id` identify the node that the leader expects at that address.
@@ -168,8 +160,7 @@ class VersionsRequest:
         return "Versions"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Response:
+class Response(msgspec.Struct, frozen=True, kw_only=True):
     """The fields of every answer: an error, and the sender's knowledge of `epoch`, the leader and its endpoint."""
 
     epoch: int
@@ -183,8 +174,7 @@ class Response:
         return f"epoch={self.epoch}{leader}{error}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class VoteResponse(Response):
+class VoteResponse(Response, frozen=True, kw_only=True):
     """The answer to a vote or a pre-vote."""
 
     granted: bool = False
@@ -193,24 +183,21 @@ class VoteResponse(Response):
         return f"VoteResponse({self._state()} {'granted' if self.granted else 'refused'})"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BeginQuorumEpochResponse(Response):
+class BeginQuorumEpochResponse(Response, frozen=True, kw_only=True):
     """The answer to BeginQuorumEpoch."""
 
     def __str__(self) -> str:
         return f"BeginQuorumEpochResponse({self._state()})"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class EndQuorumEpochResponse(Response):
+class EndQuorumEpochResponse(Response, frozen=True, kw_only=True):
     """The answer to EndQuorumEpoch."""
 
     def __str__(self) -> str:
         return f"EndQuorumEpochResponse({self._state()})"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FetchResponse(Response):
+class FetchResponse(Response, frozen=True, kw_only=True):
     """The answer to a fetch: `batches`, or `diverging` (cut your log there and ask again).
 
     `high_watermark` is None while the leader does not know it yet. `snapshot` names the snapshot that the leader
@@ -240,8 +227,7 @@ class FetchResponse(Response):
         return f"FetchResponse({' '.join(parts + [str(batch) for batch in self.batches])})"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FetchSnapshotResponse(Response):
+class FetchSnapshotResponse(Response, frozen=True, kw_only=True):
     """The answer to FetchSnapshot. The whole snapshot has `size` bytes, and `data` holds `length` bytes from `position`
     on.
 
@@ -260,8 +246,7 @@ class FetchSnapshotResponse(Response):
         return f"FetchSnapshotResponse({self._state()} snapshot={self.end} {part})"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class VoterChangeResponse(Response):
+class VoterChangeResponse(Response, frozen=True, kw_only=True):
     """The answer to AddVoter, RemoveVoter and UpdateVoter; `reason` explains a refusal."""
 
     reason: str = ""
@@ -270,8 +255,7 @@ class VoterChangeResponse(Response):
         return f"VoterChangeResponse({self._state()}{self.reason and f' ({self.reason})'})"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class VersionsResponse(Response):
+class VersionsResponse(Response, frozen=True, kw_only=True):
     """The levels of `kraft.version` that a future voter supports."""
 
     min_kraft_version: int = 0

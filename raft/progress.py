@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+
+import msgspec
 
 from barnabas.raft.voters import ReplicaKey, VoterSet
 
@@ -11,8 +12,7 @@ OBSERVER_SESSION = 300.0
 """Seconds after which an observer that no longer fetches is forgotten."""
 
 
-@dataclass(slots=True)
-class Progress:
+class Progress(msgspec.Struct):
     """A replica's log end offset, the time of its last fetch, and the last time it was caught up with the leader.
 
     Offsets and times are None until the first fetch. Times are seconds on the driver's clock.
@@ -34,8 +34,7 @@ class Progress:
         self._leader_end_offset = leader_end_offset
 
 
-@dataclass(frozen=True, slots=True)
-class ReplicaStatus:
+class ReplicaStatus(msgspec.Struct, frozen=True):
     """The leader's report on a replica. Values are None until the replica fetches. Times are on the driver's clock."""
 
     key: ReplicaKey

@@ -8,7 +8,7 @@ part in a majority) comes in a later `Ready`, after the event `Synced`.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+import msgspec
 
 from barnabas.raft.election_state import ElectionState
 from barnabas.raft.log_view import Batch, EpochOffset
@@ -16,8 +16,7 @@ from barnabas.raft.messages import Request, Response
 from barnabas.raft.voters import ReplicaKey, VoterEndpoint, VoterSet
 
 
-@dataclass(frozen=True, slots=True)
-class Payload:
+class Payload(msgspec.Struct, frozen=True):
     """`count` records that become one batch; `data` belongs to the driver."""
 
     count: int
@@ -28,8 +27,7 @@ class Payload:
             raise ValueError("a batch holds at least one record")
 
 
-@dataclass(frozen=True, slots=True)
-class LeaderChange:
+class LeaderChange(msgspec.Struct, frozen=True):
     """The data of the control batch with which a leader opens its epoch (LEADER_CHANGE).
 
     `voter_set` is written with it (KRAFT_VERSION and KRAFT_VOTERS) when the log does not hold the voters yet, or holds
@@ -47,23 +45,20 @@ class LeaderChange:
         return 1 if self.voter_set is None else 3
 
 
-@dataclass(frozen=True, slots=True)
-class VoterChange:
+class VoterChange(msgspec.Struct, frozen=True):
     """The data of the control batch that changes the voters (KRAFT_VOTERS): one record."""
 
     voter_set: VoterSet
 
 
-@dataclass(frozen=True, slots=True)
-class Sync:
+class Sync(msgspec.Struct, frozen=True):
     """Make the log durable up to `offset`. `generation` distinguishes the log before and after a truncation."""
 
     offset: int
     generation: int
 
 
-@dataclass(frozen=True, slots=True)
-class SnapshotPart:
+class SnapshotPart(msgspec.Struct, frozen=True):
     """Bytes of the snapshot `end`, which belong at `position`. The first part starts the file from scratch."""
 
     end: EpochOffset
@@ -74,8 +69,7 @@ class SnapshotPart:
         return f"snapshot {self.end} at {self.position}"
 
 
-@dataclass(frozen=True, slots=True)
-class Message:
+class Message(msgspec.Struct, frozen=True):
     """A request to `to`; `peer_id` is the node there, -1 when not known (a bootstrap server).
 
     The driver answers each with one `ResponseReceived` or `RequestFailed` of the same `correlation`.
@@ -90,8 +84,7 @@ class Message:
         return f"to {self.to if self.peer_id < 0 else self.peer_id}: {self.request}"
 
 
-@dataclass(frozen=True, slots=True)
-class Reply:
+class Reply(msgspec.Struct, frozen=True):
     """The answer to the request with `token`.
 
     `read_from`: the driver adds the log's batches from this offset on, as many as the request allows and at least one.
@@ -105,8 +98,7 @@ class Reply:
         return f"{self.response}" + ("" if self.read_from is None else f" + records from {self.read_from}")
 
 
-@dataclass(frozen=True, slots=True)
-class Leadership:
+class Leadership(msgspec.Struct, frozen=True):
     """The leader of `epoch`: `leader_id` (None if unknown) at `endpoint`.
 
     `start_offset`: where the epoch starts in the log, when the leader is this node. It may act as leader once it has
@@ -122,11 +114,10 @@ class Leadership:
         return f"epoch={self.epoch} leader={'none' if self.leader_id is None else self.leader_id}"
 
 
-@dataclass(slots=True)
-class Ready:
+class Ready(msgspec.Struct):
     """The result of one step, in the order in which the driver must act."""
 
-    warnings: list[str] = field(default_factory=list)
+    warnings: list[str] = msgspec.field(default_factory=list)
     """Messages to log: a peer sent something impossible, which was ignored."""
     election_state: ElectionState | None = None
     """Write and sync this before anything else."""
@@ -142,19 +133,19 @@ class Ready:
     """All parts of this snapshot are written: start to check it and to make it durable, and the log before its end too.
     Then step `SnapshotInstalled`.
     """
-    append: list[Batch] = field(default_factory=list)
+    append: list[Batch] = msgspec.field(default_factory=list)
     """Write these to the end of the log. Readers may see them at once. A batch with a `Payload`, a `LeaderChange` or a
     `VoterChange` is the leader's own, and must still be encoded. All others are as the fetch brought them.
     """
     sync: Sync | None = None
     """Start to sync the log, and then step `Synced`. A later sync includes earlier ones."""
-    messages: list[Message] = field(default_factory=list)
+    messages: list[Message] = msgspec.field(default_factory=list)
     """Send these. Nothing waits for the answers."""
     leadership: Leadership | None = None
     """The leader or the epoch has changed. Report this before the records that are committed under it."""
     committed: int | None = None
     """The high watermark: pass everything below it to the application, each record once."""
-    replies: list[Reply] = field(default_factory=list)
+    replies: list[Reply] = msgspec.field(default_factory=list)
     """Send these answers. Each may read what was appended above."""
 
     def __bool__(self) -> bool:

@@ -8,7 +8,8 @@ late answers belong to the old role.
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass, field
+
+import msgspec
 
 from barnabas.raft.messages import Request
 from barnabas.raft.ready import Message
@@ -17,21 +18,19 @@ from barnabas.raft.voters import VoterEndpoint
 _MOST_DOUBLINGS = 3
 
 
-@dataclass(slots=True)
-class _Destination:
+class _Destination(msgspec.Struct):
     in_flight: int | None = None
     failures: int = 0
     not_before: float = -math.inf
 
 
-@dataclass(slots=True)
-class Requests:
+class Requests(msgspec.Struct):
     """The requests in flight, by correlation number, and the state of each destination."""
 
     retry_backoff: float
     _last_correlation: int = 0
-    _in_flight: dict[int, Message] = field(default_factory=dict)
-    _destinations: dict[VoterEndpoint, _Destination] = field(default_factory=dict)
+    _in_flight: dict[int, Message] = msgspec.field(default_factory=dict)
+    _destinations: dict[VoterEndpoint, _Destination] = msgspec.field(default_factory=dict)
 
     def is_ready(self, to: VoterEndpoint, now: float) -> bool:
         """Whether a request may be sent there now."""

@@ -7,8 +7,9 @@ damaged, nothing is lost.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Final, NamedTuple
+
+import msgspec
 
 from barnabas.raft.log_view import EpochOffset
 
@@ -32,8 +33,7 @@ class SegmentSize(NamedTuple):
     size: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class SnapshotLimits:
+class SnapshotLimits(msgspec.Struct, frozen=True, kw_only=True):
     """At most `max_bytes` of records and `max_seconds` lie between two snapshots.
 
     Data older than `retention_ms` is deleted, and so is the oldest data beyond `retention_bytes`. 0 seconds, or a

@@ -13,8 +13,10 @@ A leader that is not in the new set leads until the set is committed, without co
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
+
+import msgspec
+from msgspec.structs import replace
 
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.types import ZERO_UUID
@@ -35,8 +37,7 @@ if TYPE_CHECKING:
     from barnabas.raft.roles.leader import Leader
 
 
-@dataclass(slots=True)
-class _Pending:
+class _Pending(msgspec.Struct):
     """A change that is not answered yet. `offset`: its place in the log. `versions`: the request to the new voter."""
 
     token: object

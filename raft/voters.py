@@ -15,14 +15,15 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Final
 
+import msgspec
+
 from barnabas.protocol.types import ZERO_UUID
 
 KRAFT_VERSION: Final = 1
 """The level of the feature `kraft.version`: voters with directory ids, in the log."""
 
 
-@dataclass(frozen=True, slots=True, order=True)
-class ReplicaKey:
+class ReplicaKey(msgspec.Struct, frozen=True, order=True):
     """A replica: node `id` and `directory_id` (16 bytes, `ZERO_UUID` when the sender left it out)."""
 
     id: int
@@ -36,8 +37,7 @@ class ReplicaKey:
         return str(self.id) if self.directory_id == ZERO_UUID else f"{self.id}/{self.directory_id.hex()[:4]}"
 
 
-@dataclass(frozen=True, slots=True)
-class VoterEndpoint:
+class VoterEndpoint(msgspec.Struct, frozen=True):
     """Where a node listens: `name` of the listener, `host` (resolved at each connect) and `port`."""
 
     name: str
@@ -48,8 +48,7 @@ class VoterEndpoint:
         return f"{self.host}:{self.port}"
 
 
-@dataclass(frozen=True, slots=True)
-class Voter:
+class Voter(msgspec.Struct, frozen=True):
     """A member of the voter set and the range of `kraft.version` that its software supports."""
 
     key: ReplicaKey

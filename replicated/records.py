@@ -11,10 +11,11 @@ known versions are read. The oldest form of a committed offset (type 0) is read 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from importlib import import_module
 from struct import Struct
 from typing import Any, Final, TypeAlias
+
+import msgspec
 
 from barnabas.protocol import codec
 from barnabas.protocol.errors import LocalProtocolError, MalformedMessage
@@ -29,8 +30,7 @@ _KEY_VERSION: Final = 0
 _LEGACY_OFFSET_COMMIT: Final = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Record:
+class Record(msgspec.Struct, frozen=True):
     """One change of a coordinator's state. With a value of None (a tombstone) the key's entry is deleted.
 
     A record with a producer id is in a transactional batch of that producer. It counts once a marker commits the
@@ -43,8 +43,7 @@ class Record:
     producer_epoch: int = NO_PRODUCER
 
 
-@dataclass(frozen=True, slots=True)
-class TransactionEnd:
+class TransactionEnd(msgspec.Struct, frozen=True):
     """A marker in the log: the producer's transaction ended here, for this partition.
 
     `coordinator_epoch` is the epoch of the transaction coordinator that asked for the marker. `transaction_version` is

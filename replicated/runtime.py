@@ -24,8 +24,9 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import Any, Generic, Protocol, TypeVar
+
+import msgspec
 
 from barnabas.protocol.errors import LocalProtocolError, WireError
 
@@ -34,8 +35,7 @@ R_contra = TypeVar("R_contra", contravariant=True)
 T = TypeVar("T")
 
 
-@dataclass(frozen=True, slots=True)
-class Result(Generic[R, T]):
+class Result(msgspec.Struct, Generic[R, T], frozen=True):
     """A decision: the records that carry it out, and the reply to give once they are committed.
 
     `atomic`: all records are in one batch. Otherwise each record makes sense by itself. `is_committed`: a reply without

@@ -5,9 +5,9 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, field
 from typing import Final, Protocol, TypeVar
 
+import msgspec
 import trio
 
 from barnabas.net.transport import Network, TcpNetwork
@@ -105,14 +105,13 @@ class MovableClock:
         self._ahead_ms = int(seconds * 1000)
 
 
-@dataclass(frozen=True, slots=True)
-class Environment:
+class Environment(msgspec.Struct, frozen=True):
     """The real machine by default. A simulation passes its own parts."""
 
-    network: Network = field(default_factory=TcpNetwork)
+    network: Network = msgspec.field(default_factory=TcpNetwork)
     disk: Callable[[str], Disk] = NodeDisk
     """Opens a log directory by its path."""
     clock_ms: Callable[[], int] = wall_clock_ms
-    random: random.Random = field(default_factory=random.SystemRandom)
+    random: random.Random = msgspec.field(default_factory=random.SystemRandom)
     """For ids, and for waits that should differ between nodes."""
     threads: Threads = in_thread

@@ -6,8 +6,9 @@ A decision is remembered until the ACLs change. A repeated check therefore costs
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
+
+import msgspec
 
 from barnabas.metadata.authorizer import Authorizer
 from barnabas.protocol.acls import CLUSTER_NAME, AclOperation, AclResource
@@ -23,8 +24,7 @@ Action: TypeAlias = tuple[AclOperation, AclResource, str]
 _MOST_REMEMBERED: Final = 10_000
 
 
-@dataclass(frozen=True, slots=True)
-class Rights:
+class Rights(msgspec.Struct, frozen=True):
     """The rules of a node's cluster. `image` returns the newest metadata, and `refused` gets each refused request.
     `creates_topics`: a Metadata request may create a topic. `are_known`: whether the node has read the ACLs.
     """

@@ -6,8 +6,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Final, NamedTuple
+
+import msgspec
 
 MAX_LONG: Final = (1 << 63) - 1
 NO_RECORD_LIMIT: Final = 2_147_483_639
@@ -25,8 +26,7 @@ class SchemaRule(NamedTuple):
     strategy: str
 
 
-@dataclass(frozen=True, slots=True)
-class LogConfig:
+class LogConfig(msgspec.Struct, frozen=True):
     """One topic's configuration; sizes in bytes, times in ms. The defaults are Kafka 4.4's."""
 
     cleanup_policy: Sequence[str] = ("delete",)

@@ -13,9 +13,9 @@ controller recognises it.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Final, TypeAlias
 
+import msgspec
 import trio
 
 from barnabas.client.network.connection import ClientConnection, ConnectionLost
@@ -28,8 +28,7 @@ MIN_BACKOFF: Final = 0.02
 MAX_BACKOFF: Final = 0.5
 
 
-@dataclass(frozen=True, slots=True)
-class NodeAddress:
+class NodeAddress(msgspec.Struct, frozen=True):
     """The address at which a node listens for this broker."""
 
     id: int

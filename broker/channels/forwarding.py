@@ -11,8 +11,9 @@ from __future__ import annotations
 import ipaddress
 import os
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from barnabas.broker.channels.controller_channel import ControllerChannel, ControllerUnavailable
 from barnabas.protocol import codec, framing
@@ -34,8 +35,7 @@ _LONGEST_PATIENCE: Final = 52.0
 _RESERVE: Final = 8.0
 
 
-@dataclass(frozen=True, slots=True)
-class Origin:
+class Origin(msgspec.Struct, frozen=True):
     """The sender of a request, as the controller gets it."""
 
     principal: Principal

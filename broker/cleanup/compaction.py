@@ -13,9 +13,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
+import msgspec
 import trio
 
 from barnabas.broker.cleanup.compaction_statistics import CleanerCounts, LastRound
@@ -36,8 +36,7 @@ if TYPE_CHECKING:
 log = get_logger("barnabas.broker.log_cleaning")
 
 
-@dataclass(frozen=True, slots=True)
-class CleanerConfig:
+class CleanerConfig(msgspec.Struct, frozen=True):
     """Settings of the cleaner; sizes in bytes."""
 
     tasks: int = 1

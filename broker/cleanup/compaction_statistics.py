@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import msgspec
 
 
-@dataclass(slots=True)
-class LastRound:
+class LastRound(msgspec.Struct):
     """The results of one task's last round."""
 
     seconds: float = 0.0

@@ -7,10 +7,12 @@ moved, and whether its log directories are still there.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, replace
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final
+
+import msgspec
+from msgspec.structs import replace
 
 from barnabas.storage.disk.disk import StorageError
 
@@ -22,8 +24,7 @@ _PRODUCER_EXPIRATION_INTERVAL: Final = 600.0
 _RELEASE_INTERVAL: Final = 60.0
 
 
-@dataclass(frozen=True, slots=True)
-class HousekeepingConfig:
+class HousekeepingConfig(msgspec.Struct, frozen=True):
     """Intervals are in seconds, except `producer_expiration_ms`."""
 
     checkpoint_interval: float = 5.0

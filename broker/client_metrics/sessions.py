@@ -12,9 +12,10 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
 from math import inf
 from typing import TYPE_CHECKING, Final
+
+import msgspec
 
 from barnabas.metadata.client_metrics_configs import DEFAULT_INTERVAL_MS
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -32,8 +33,7 @@ MOST_CLIENTS: Final = 16_384
 _ASKS_AGAIN_AT_ONCE: Final = (ErrorCode.UNKNOWN_SUBSCRIPTION_ID, ErrorCode.UNSUPPORTED_COMPRESSION_TYPE)
 
 
-@dataclass(frozen=True, slots=True)
-class Wanted:
+class Wanted(msgspec.Struct, frozen=True):
     """The metrics that a client is asked for, as name prefixes, and the push interval."""
 
     metrics: tuple[str, ...]

@@ -8,9 +8,10 @@ a new epoch, and closed when that epoch ends.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, Generic
+
+import msgspec
 
 from barnabas.broker.coordinators.leadership import LedPartition
 from barnabas.broker.coordinators.loading import LoadStatistics, ShardLoader
@@ -37,8 +38,7 @@ log = get_logger("barnabas.broker.shards.coordinators")
 _INT32: Final = 1 << 32
 
 
-@dataclass(frozen=True, slots=True)
-class CoordinatorKind(Generic[M]):
+class CoordinatorKind(msgspec.Struct, Generic[M], frozen=True):
     """The differences between groups and transactions. Sizes are in bytes, times in seconds."""
 
     name: str

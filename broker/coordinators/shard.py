@@ -30,10 +30,11 @@ append are delayed until its end.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Mapping, Sequence
-from dataclasses import dataclass
 from enum import Enum, auto
 from math import inf
 from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeVar
+
+import msgspec
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.answers import Decision, Waiter, as_coordinator_error
@@ -99,8 +100,7 @@ class ShardState(Enum):
     CLOSED = auto()
 
 
-@dataclass(frozen=True, slots=True)
-class ShardEnvironment:
+class ShardEnvironment(msgspec.Struct, frozen=True):
     """The parts that all shards of a coordinator share. Times are in seconds, and `clock_ms` is the wall clock
     in ms.
     """

@@ -6,9 +6,10 @@ A running member has an open connection on which it joined or sent heartbeats, a
 
 from __future__ import annotations
 
-from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
 
 from barnabas.protocol.api_keys import ApiKey
 

@@ -8,10 +8,11 @@ carries nothing else, stays open, and is opened again at once if it breaks.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
+import msgspec
 import trio
+from msgspec.structs import replace
 
 from barnabas.broker.channels.controller_channel import Locate, NodeAddress
 from barnabas.broker.lifecycle.heartbeats import Beat, BeatAnswer, BrokerLifecycle, BrokerState, Register
@@ -42,8 +43,7 @@ _ADVICE: Final = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class BrokerIdentity:
+class BrokerIdentity(msgspec.Struct, frozen=True):
     """The data with which a broker registers. `features`: name -> (lowest, highest) supported level."""
 
     broker_id: int

@@ -19,11 +19,12 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Collection
-from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+import msgspec
 import trio
+from msgspec.structs import replace
 
 from barnabas.protocol.api_keys import ApiKey
 
@@ -43,8 +44,7 @@ GATHERING_SECONDS: Final = 5.0
 """How long after the first broker of a new cluster the others may start."""
 
 
-@dataclass(frozen=True, slots=True)
-class _Held:
+class _Held(msgspec.Struct, frozen=True):
     request: Request
     api: Api
     """The API, as it will be served."""

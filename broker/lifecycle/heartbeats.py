@@ -26,7 +26,8 @@ the result, and passes back the answer or the failure.
 from __future__ import annotations
 
 import enum
-from dataclasses import dataclass
+
+import msgspec
 
 from barnabas.protocol.errors import ErrorCode
 
@@ -63,8 +64,7 @@ TRANSITIONS: dict[BrokerState, frozenset[BrokerState]] = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class Register:
+class Register(msgspec.Struct, frozen=True):
     """Send a BrokerRegistration. `previous_broker_epoch` is -1 unless the last shutdown was clean."""
 
     previous_broker_epoch: int
@@ -73,8 +73,7 @@ class Register:
         return f"register previous_broker_epoch={self.previous_broker_epoch}"
 
 
-@dataclass(frozen=True, slots=True)
-class Beat:
+class Beat(msgspec.Struct, frozen=True):
     """Send a BrokerHeartbeat; the driver adds the broker's metadata offset at that moment."""
 
     broker_epoch: int
@@ -86,8 +85,7 @@ class Beat:
         return f"beat epoch={self.broker_epoch} want_fence={self.want_fence} want_shut_down={self.want_shut_down}"
 
 
-@dataclass(frozen=True, slots=True)
-class BeatAnswer:
+class BeatAnswer(msgspec.Struct, frozen=True):
     """The answer to a BrokerHeartbeat."""
 
     error: ErrorCode

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import partial
 from typing import Final, TypeVar
 
+import msgspec
 import trio
 
 from barnabas.broker.logs.deletion import Removals
@@ -33,8 +33,7 @@ _NAMED: Final = 5
 _RETRY_SECONDS: Final = 0.5
 
 
-@dataclass(slots=True)
-class LoadProgress:
+class LoadProgress(msgspec.Struct):
     """The number of logs to open, and of those that are open. None until it is known."""
 
     total: int | None = None

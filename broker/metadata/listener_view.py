@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import random
 from collections.abc import Sequence, Set
-from dataclasses import dataclass
+
+import msgspec
 
 from barnabas.metadata.cluster import ClusterImage
 from barnabas.metadata.topics import PartitionImage
@@ -16,8 +17,7 @@ from barnabas.metadata.topics import PartitionImage
 NO_NODE = -1
 
 
-@dataclass(frozen=True, slots=True)
-class Node:
+class Node(msgspec.Struct, frozen=True):
     """A broker with its address for one listener."""
 
     id: int

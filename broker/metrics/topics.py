@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
+
+import msgspec
 
 from barnabas.server.monitoring.metrics import family_of, that_fit
 
@@ -25,8 +26,7 @@ if TYPE_CHECKING:
 _TOPICS_AT_ONCE: Final = 100
 
 
-@dataclass(frozen=True, slots=True)
-class Topic:
+class Topic(msgspec.Struct, frozen=True):
     """A topic with its replicas here, and the counts of its clients' work."""
 
     name: str

@@ -21,8 +21,9 @@ here.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 NEVER: Final = float("-inf")
 """A time before all others. The clocks of cores may start at 0."""
@@ -97,8 +98,7 @@ class FollowerProgress:
         return self.log_end_offset == leader_end_offset or now - self.last_caught_up_at <= lag_max
 
 
-@dataclass(frozen=True, slots=True)
-class IsrChange:
+class IsrChange(msgspec.Struct, frozen=True):
     """One proposal to the controller.
 
     It is one entry of an AlterPartition request. `isr` has pairs of broker id and broker epoch (-1: any).
@@ -117,8 +117,7 @@ class IsrChange:
         return f"{verb} ISR to [{members}] at leader epoch {self.leader_epoch}, partition epoch {self.partition_epoch}"
 
 
-@dataclass(frozen=True, slots=True)
-class Isr:
+class Isr(msgspec.Struct, frozen=True):
     """The committed in-sync replicas, and the proposed ones if a change is under way."""
 
     committed: frozenset[int]

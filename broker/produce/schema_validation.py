@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Hashable, Mapping
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Protocol
 
+import msgspec
 import trio
 
 from barnabas.broker.produce.schema_ids import Claim, claims_of, record_names, wrong
@@ -55,8 +55,7 @@ class Registry(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
-class _Waiting:
+class _Waiting(msgspec.Struct, frozen=True):
     """A batch whose records name a schema that the broker has not checked yet."""
 
     claims: Mapping[Claim, int]

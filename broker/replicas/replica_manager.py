@@ -15,10 +15,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final, Protocol
+
+import msgspec
 
 from barnabas.broker.background import Background
 from barnabas.broker.fetch.fetch_session import FetchSessionCache, TopicKey
@@ -56,8 +57,7 @@ _EXPANSION_RETRY_SECONDS: Final = 0.5
 _SAY_AGAIN_SECONDS: Final = 60.0
 
 
-@dataclass(frozen=True, slots=True)
-class ReplicaConfig:
+class ReplicaConfig(msgspec.Struct, frozen=True):
     """Settings of the replica manager. Times are in seconds."""
 
     broker_id: int

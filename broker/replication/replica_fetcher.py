@@ -25,9 +25,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Collection
-from dataclasses import dataclass
 from heapq import heappop, heappush
 from typing import Final
+
+import msgspec
 
 from barnabas.broker.fetch.fetch_session import INITIAL_EPOCH, NO_SESSION, next_epoch
 from barnabas.protocol.errors import ErrorCode
@@ -39,8 +40,7 @@ Key = tuple[bytes, int]
 _UNKNOWN: Final = -1
 
 
-@dataclass(frozen=True, slots=True)
-class FetchLimits:
+class FetchLimits(msgspec.Struct, frozen=True):
     """`replica.fetch.*`: sizes in bytes, and times in seconds, except `max_wait_ms`."""
 
     max_wait_ms: int = 500
@@ -51,8 +51,7 @@ class FetchLimits:
     max_backoff: float = 1.0
 
 
-@dataclass(frozen=True, slots=True)
-class Fetched:
+class Fetched(msgspec.Struct, frozen=True):
     """The leader sent the next records, or none.
 
     Append them, then adopt the leader's offsets. Report `advanced`.
@@ -64,8 +63,7 @@ class Fetched:
     log_start_offset: int
 
 
-@dataclass(frozen=True, slots=True)
-class Diverged:
+class Diverged(msgspec.Struct, frozen=True):
     """The logs differ. `epoch` is the largest epoch that both may share, and it ends at `end_offset` at the leader.
 
     Truncate, and report `advanced`.
@@ -76,16 +74,14 @@ class Diverged:
     end_offset: int
 
 
-@dataclass(frozen=True, slots=True)
-class OutOfRange:
+class OutOfRange(msgspec.Struct, frozen=True):
     """The leader lacks the offset at this log's end. Ask for its offsets, restart there, and report `advanced`."""
 
     key: Key
     leader_epoch: int
 
 
-@dataclass(frozen=True, slots=True)
-class Failed:
+class Failed(msgspec.Struct, frozen=True):
     """The leader answered with an error. It was handled already, and is returned only for logging."""
 
     key: Key

@@ -16,11 +16,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import nullcontext
-from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING, Final, cast
 
 import trio
+from msgspec.structs import replace
 
 from barnabas.broker.metadata.lost_leaders import LostLeaders
 from barnabas.broker.replication.replica_fetcher import (

@@ -16,10 +16,12 @@ and the coordinator's next answer counts.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
 from enum import Enum, auto
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
+
+import msgspec
+from msgspec.structs import replace
 
 from barnabas.protocol.errors import ErrorCode, WireError
 
@@ -43,8 +45,7 @@ class Operation(Enum):
     """Add the partition with the first write to it."""
 
 
-@dataclass(frozen=True, slots=True)
-class Question:
+class Question(msgspec.Struct, frozen=True):
     """A question to a coordinator about one partition."""
 
     transactional_id: str
@@ -63,8 +64,7 @@ class Coordinators(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
-class VerificationConfig:
+class VerificationConfig(msgspec.Struct, frozen=True):
     """Times are in seconds."""
 
     enabled: bool = True

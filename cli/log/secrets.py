@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
+
+from msgspec.structs import replace
 
 from barnabas.metadata.answered import without_password
 from barnabas.metadata.records import ConfigRecord, NoOpRecord, ResourceType, UserScramCredentialRecord

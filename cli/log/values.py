@@ -7,13 +7,14 @@ record cannot be decoded, it is shown as it is, because people dump a log when s
 from __future__ import annotations
 
 import base64
-import dataclasses
 from collections.abc import Callable, Mapping
 from enum import Enum
 from typing import Any, Final
 
+import msgspec
+
 from barnabas.protocol.errors import MalformedMessage
-from barnabas.protocol.message import Message, Struct
+from barnabas.protocol.message import Message
 from barnabas.protocol.records.batch import ControlType, Record, control_type, end_txn_marker
 from barnabas.protocol.types import Buffer, uuid_text
 
@@ -120,10 +121,8 @@ _READERS: Final[Mapping[str, Reader]] = {
 
 def readable(value: Any) -> Any:
     """Convert a message, a metadata record or a field to JSON values. 16-byte ids are written as in Kafka."""
-    if isinstance(value, Struct):
-        return {name: readable(getattr(value, name)) for name, *_ in value.FIELDS}
-    if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return {field.name: readable(getattr(value, field.name)) for field in dataclasses.fields(value)}
+    if isinstance(value, msgspec.Struct):
+        return {name: readable(getattr(value, name)) for name in value.__struct_fields__}
     if isinstance(value, Enum):
         return value.name
     if isinstance(value, bytes | bytearray | memoryview):

@@ -18,7 +18,8 @@ A broker reports the directory of a replica (AssignReplicasToDirs) if the metada
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from barnabas.controller.partitions.election import rules_for
 from barnabas.controller.partitions.partition_change import change_partition

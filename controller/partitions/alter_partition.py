@@ -8,7 +8,8 @@ knows yet (`broker/restore/leader_claims.py` chooses the broker).
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from barnabas.controller.partitions.election import rules_for
 from barnabas.controller.partitions.partition_change import change_partition

@@ -21,8 +21,9 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
+
+import msgspec
 
 from barnabas.controller.partitions.reassignment import begun, undone
 from barnabas.controller.partitions.reassignment_steps import arriving_replicas, original_replicas
@@ -41,8 +42,7 @@ _PORTION: Final = 100
 """The number of partitions that one plan moves."""
 
 
-@dataclass(frozen=True, slots=True)
-class BalancerDecision:
+class BalancerDecision(msgspec.Struct, frozen=True):
     """The balancer's decision and its reason, for the log."""
 
     event: str
@@ -59,8 +59,7 @@ Decision = tuple[list[PartitionChangeRecord], BalancerDecision | None]
 """The records, and what to log. None if there is nothing new to log."""
 
 
-@dataclass(frozen=True, slots=True)
-class _Brokers:
+class _Brokers(msgspec.Struct, frozen=True):
     """The brokers as the balancer sees them. A broker that was only recently fenced is in no set."""
 
     taking: frozenset[int]

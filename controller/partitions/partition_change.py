@@ -30,9 +30,11 @@ The records themselves say when epochs grow, see `records.PartitionChangeRecord`
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, replace
 from enum import Enum
 from typing import TypeVar
+
+import msgspec
+from msgspec.structs import replace
 
 from barnabas.controller.partitions.reassignment_steps import completed
 from barnabas.metadata.records import (
@@ -57,8 +59,7 @@ class Election(Enum):
     """Any replica, rather than none."""
 
 
-@dataclass(frozen=True, slots=True)
-class Rules:
+class Rules(msgspec.Struct, frozen=True):
     """The rules for the partition. `may_lead` says whether a broker can lead it; `min_isr` is the configured value."""
 
     may_lead: Callable[[int], bool]
@@ -67,8 +68,7 @@ class Rules:
     election: Election = Election.ONLINE
 
 
-@dataclass(frozen=True, slots=True)
-class _InSync:
+class _InSync(msgspec.Struct, frozen=True):
     """The replicas in sync, in order of preference."""
 
     isr: tuple[int, ...]

@@ -7,7 +7,8 @@ Usually this is the AlterPartition that adds the last new replica to the ISR.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from barnabas.controller.partitions.election import rules_for
 from barnabas.controller.partitions.partition_change import change_partition

@@ -12,7 +12,8 @@ sync, so that the last good copies are never removed.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from barnabas.metadata.records import DIRECTORY_MIGRATING
 from barnabas.metadata.topics import PartitionImage

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import hmac as hmacs
 from collections.abc import Iterator
-from dataclasses import replace
 from typing import Final, TypeAlias
+
+from msgspec.structs import replace
 
 from barnabas.controller.config import TokenConfig
 from barnabas.controller.state.context import RequestContext

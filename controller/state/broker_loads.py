@@ -8,9 +8,10 @@ with every heartbeat, even if the balancer is off.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field
 from math import inf
 from typing import TYPE_CHECKING, Final
+
+import msgspec
 
 from barnabas.protocol.broker_load import NOTHING_WANTED
 
@@ -25,9 +26,8 @@ Load = tuple[int, int]
 _UNKNOWN: Final[Load] = (0, 0)
 
 
-@dataclass(slots=True)
-class _Report:
-    partitions: dict[PartitionKey, Load] = field(default_factory=dict)
+class _Report(msgspec.Struct):
+    partitions: dict[PartitionKey, Load] = msgspec.field(default_factory=dict)
     received: int = 0
     """The number of partitions in all parts so far."""
     capacity: int = 0

@@ -18,8 +18,9 @@ other brokers know the new leaders.
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 FIRST_CONTACT: Final = 4
 """The number of grace periods that a new leader waits for a broker's first heartbeat."""
@@ -28,8 +29,7 @@ LEAST_FIRST_CONTACT: Final = 1.0
 """The minimum wait in seconds, because the time to find a new leader does not depend on the configured grace period."""
 
 
-@dataclass(slots=True)
-class _Contact:
+class _Contact(msgspec.Struct):
     last_heard: float
     fenced: bool
     heard_here: bool = False

@@ -6,7 +6,8 @@ Handlers read it and change nothing; `Controller` replaces `image` when records 
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+
+import msgspec
 
 from barnabas.controller.config import ControllerConfig
 from barnabas.controller.state.broker_loads import BrokerLoads
@@ -26,8 +27,7 @@ from barnabas.metadata.topics import PartitionImage, Topic
 from barnabas.protocol.errors import ErrorCode, WireError
 
 
-@dataclass(frozen=True, slots=True)
-class TopicSettings:
+class TopicSettings(msgspec.Struct, frozen=True):
     """The settings of a topic that matter for elections.
 
     `min_isr` may be more than a partition's number of replicas. Then all of them are enough.

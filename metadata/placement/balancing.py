@@ -25,8 +25,9 @@ first was carried out, because the planner stops only when no step brings the cl
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Sequence
-from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
+
+import msgspec
 
 from barnabas.metadata.placement.draft import PlacementDraft
 from barnabas.metadata.placement.fair_shares import Tolerance
@@ -39,8 +40,7 @@ K = TypeVar("K", bound=tuple[Any, int])
 """Names a partition: its topic's name or id, and its index."""
 
 
-@dataclass(frozen=True, slots=True)
-class BrokerLoad:
+class BrokerLoad(msgspec.Struct, frozen=True):
     """A broker. If it neither takes replicas nor leaves, perhaps because it is down, it keeps its replicas.
 
     A broker that is not listed counts as leaving.
@@ -58,8 +58,7 @@ class BrokerLoad:
     """The bytes that more replicas may take in each of its log directories. None if unknown."""
 
 
-@dataclass(frozen=True, slots=True)
-class PartitionLoad(Generic[K]):
+class PartitionLoad(msgspec.Struct, Generic[K], frozen=True):
     """A partition: its replicas, preferred leader first, its bytes, and the bytes written to it per second."""
 
     key: K
@@ -68,8 +67,7 @@ class PartitionLoad(Generic[K]):
     rate: float = 0.0
 
 
-@dataclass(frozen=True, slots=True)
-class Move(Generic[K]):
+class Move(msgspec.Struct, Generic[K], frozen=True):
     """New replicas for a partition, preferred leader first. `bytes` are to be copied: 0 if only the leader changes."""
 
     key: K

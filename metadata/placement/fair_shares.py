@@ -8,16 +8,16 @@ as much as the others, and nothing can be evened out.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from math import ceil, floor
 from typing import Final, NamedTuple
+
+import msgspec
 
 _HALVINGS: Final = 60
 _DECIMALS: Final = 6
 
 
-@dataclass(frozen=True, slots=True)
-class Tolerance:
+class Tolerance(msgspec.Struct, frozen=True):
     """How far a broker may be from its fair share, as a fraction of that share: 0.1 allows 90 % to 110 %.
 
     Differences below `ignored_bytes` and `ignored_rate` (bytes per second) cause no moves.

@@ -17,9 +17,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable, Iterator, MutableSequence
-from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any, Generic, Protocol, TypeVar
+
+import msgspec
 
 from barnabas.protocol.errors import ErrorCode, WireError
 
@@ -38,8 +39,7 @@ class Randomness(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
-class UsableBroker:
+class UsableBroker(msgspec.Struct, frozen=True):
     """A broker that may get replicas."""
 
     id: int

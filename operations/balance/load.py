@@ -8,10 +8,12 @@ give more detail, but not every cluster exposes them to clients.
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 import trio
+from msgspec.structs import replace
 
 from barnabas.client.admin import Admin, BrokerDescription, BrokerDisks, OngoingReassignment, TopicDescription
 from barnabas.client.errors import ClientError
@@ -40,7 +42,7 @@ class ClusterLoad:
     def with_broker(self, broker: int, *, takes: bool, leaves: bool) -> ClusterLoad:
         """A copy in which one broker's entry is replaced."""
         changed = replace(self.brokers.get(broker) or BrokerLoad(broker), takes=takes, leaves=leaves)
-        return replace(self, brokers={**self.brokers, broker: changed})
+        return dataclasses.replace(self, brokers={**self.brokers, broker: changed})
 
     def possible(self, plan: Iterable[Move[Place]]) -> list[Move[Place]]:
         """The plan without moves that keep a replica on an unregistered broker. The controller refuses those."""

@@ -7,8 +7,9 @@ have different bytes, so the download restarts in a new epoch.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
+
+import msgspec
 
 from barnabas.protocol.errors import ErrorCode
 from barnabas.raft.log_view import EpochOffset
@@ -23,8 +24,7 @@ if TYPE_CHECKING:
 _GONE: Final = (ErrorCode.SNAPSHOT_NOT_FOUND, ErrorCode.POSITION_OUT_OF_RANGE)
 
 
-@dataclass(slots=True)
-class Download:
+class Download(msgspec.Struct):
     """A snapshot that is being fetched from the leader of `epoch`. `position` counts the bytes received so far."""
 
     epoch: int

@@ -17,8 +17,9 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
+
+import msgspec
 
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError
 from barnabas.raft.log_view import Batch
@@ -46,8 +47,7 @@ CHECK_QUORUM_FACTOR = 1.5
 """The number of fetch timeouts for which a leader goes on without hearing a majority."""
 
 
-@dataclass(frozen=True, slots=True)
-class ParkedFetch:
+class ParkedFetch(msgspec.Struct, frozen=True):
     """A fetch that waits for new data, at the latest until `expires`."""
 
     token: object

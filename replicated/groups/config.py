@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+import msgspec
 
 from barnabas.replicated.groups.consumer_config import ConsumerConfig
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class GroupConfig:
+class GroupConfig(msgspec.Struct, frozen=True, kw_only=True):
     """Times are in seconds, unless the name says ms. Sizes are in bytes, or numbers of members."""
 
     min_session_timeout_ms: int = 6_000
@@ -21,5 +20,5 @@ class GroupConfig:
     """The limit for the metadata that is stored with an offset."""
     retention_ms: int = 7 * 24 * 3_600_000
     retention_check_interval: float = 600.0
-    consumer: ConsumerConfig = field(default_factory=ConsumerConfig)
+    consumer: ConsumerConfig = msgspec.field(default_factory=ConsumerConfig)
     """The settings of the new consumer group protocol."""

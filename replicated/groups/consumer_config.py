@@ -7,8 +7,10 @@ this node's bounds.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
 from typing import Final
+
+import msgspec
+from msgspec.structs import replace
 
 ASSIGNOR_NAMES: Final = ("uniform", "range")
 """The names in `ASSIGNORS`, which is imported only when the first group needs it."""
@@ -16,8 +18,7 @@ _UPGRADE: Final = ("bidirectional", "upgrade")
 _DOWNGRADE: Final = ("bidirectional", "downgrade")
 
 
-@dataclass(frozen=True, slots=True)
-class Bounded:
+class Bounded(msgspec.Struct, frozen=True):
     """A time in ms that a group may set for itself, within bounds."""
 
     value: int
@@ -29,8 +30,7 @@ class Bounded:
         return self if text is None else replace(self, value=min(max(int(text), self.lowest), self.highest))
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ConsumerConfig:
+class ConsumerConfig(msgspec.Struct, frozen=True, kw_only=True):
     """`max_size` and `classic_max_size` are numbers of members. Groups that choose no assignor get the first of
     `assignors`.
     """

@@ -6,12 +6,12 @@ An event is sent once its decision is committed (`Draft.tell`). If the decision 
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import TypeAlias
 
+import msgspec
 
-@dataclass(frozen=True, slots=True)
-class Rebalanced:
+
+class Rebalanced(msgspec.Struct, frozen=True):
     """A group has a new generation (classic) or a new epoch (consumer), for which partitions are assigned."""
 
     group_id: str
@@ -23,8 +23,7 @@ class Rebalanced:
         return f"{self.type} group {self.group_id} rebalanced: epoch {self.epoch}, {self.members} members"
 
 
-@dataclass(frozen=True, slots=True)
-class MemberExpired:
+class MemberExpired(msgspec.Struct, frozen=True):
     """A member was removed because it was silent. `reason` says what it failed to do."""
 
     group_id: str
@@ -36,8 +35,7 @@ class MemberExpired:
         return f"member {self.member_id} of {self.type} group {self.group_id} expired: {self.reason}"
 
 
-@dataclass(frozen=True, slots=True)
-class OffsetsCommitted:
+class OffsetsCommitted(msgspec.Struct, frozen=True):
     """One request has committed this many offsets."""
 
     group_id: str
@@ -47,8 +45,7 @@ class OffsetsCommitted:
         return f"{self.count} offsets of group {self.group_id} committed"
 
 
-@dataclass(frozen=True, slots=True)
-class OffsetsExpired:
+class OffsetsExpired(msgspec.Struct, frozen=True):
     """This many offsets have expired."""
 
     group_id: str
@@ -58,8 +55,7 @@ class OffsetsExpired:
         return f"{self.count} offsets of group {self.group_id} expired"
 
 
-@dataclass(frozen=True, slots=True)
-class OffsetsDeleted:
+class OffsetsDeleted(msgspec.Struct, frozen=True):
     """This many offsets were deleted by request."""
 
     group_id: str

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Final, Protocol, TypeAlias
+
+import msgspec
 
 from barnabas.replicated.records import Record
 
@@ -18,8 +19,7 @@ CheckPartition: TypeAlias = Callable[[str, bytes, int], None]
 """Raises `WireError` if the offset of a partition (topic, topic id, index) may not be committed."""
 
 
-@dataclass(frozen=True, slots=True)
-class Caller:
+class Caller(msgspec.Struct, frozen=True):
     """The sender of a request: its client id and host, which DescribeGroups shows, and the version of the request.
     `may_see` returns whether the sender may see a topic. Patterns match only those topics.
     """

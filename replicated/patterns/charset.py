@@ -5,14 +5,14 @@ from __future__ import annotations
 import sys
 from bisect import bisect_right
 from collections.abc import Iterable
-from dataclasses import dataclass
+
+import msgspec
 
 _Range = tuple[int, int]
 """The first and the last code point."""
 
 
-@dataclass(frozen=True, slots=True)
-class CharSet:
+class CharSet(msgspec.Struct, frozen=True):
     """`ranges` are in order, with a gap between any two, so equal sets have equal ranges."""
 
     ranges: tuple[_Range, ...] = ()

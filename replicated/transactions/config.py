@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import msgspec
 
 
-@dataclass(frozen=True, slots=True)
-class TransactionConfig:
+class TransactionConfig(msgspec.Struct, frozen=True):
     """Times are in seconds, except those whose names end in `_ms`."""
 
     abort_interval: float = 10.0

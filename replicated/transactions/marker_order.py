@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Protocol
+
+import msgspec
 
 from barnabas.replicated.transactions.metadata import TopicPartition, TransactionMetadata, TransactionState
 
 
-@dataclass(frozen=True, slots=True)
-class MarkerOrder:
+class MarkerOrder(msgspec.Struct, frozen=True):
     """The markers of one transaction. The order is done when every partition has its marker or was deleted."""
 
     transactional_id: str

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import json
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from functools import partial
 from math import inf
 from typing import Any, Final
 
+import msgspec
 import trio
 
 from barnabas.server.authentication.oauthbearer import BadToken, Claims, KeysAreOld
@@ -46,8 +46,7 @@ _ALGORITHMS: Final[Mapping[tuple[str, str | None], Sequence[str]]] = {
 """The algorithms for each key type and curve. Symmetric keys are left out, because an issuer does not publish them."""
 
 
-@dataclass(frozen=True, slots=True)
-class _Key:
+class _Key(msgspec.Struct, frozen=True):
     """A key of the set, for one of the algorithms that the set allows for it."""
 
     id: object

@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 _RULE: Final = re.compile(
     r"DEFAULT|RULE:\[(?P<parts>\d+):(?P<format>[^\]]*)\](?:\((?P<match>[^)]*)\))?"
@@ -23,8 +24,7 @@ _IN_JAVA: Final = re.compile(r"\\(.)|\$(\d)")
 _NOT_SIMPLE: Final = re.compile("[/@]")
 
 
-@dataclass(frozen=True, slots=True)
-class Rule:
+class Rule(msgspec.Struct, frozen=True):
     """One rule. Without a `form` it is DEFAULT."""
 
     parts: int = 0

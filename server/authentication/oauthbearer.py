@@ -12,8 +12,9 @@ import binascii
 import json
 import re
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
+
+import msgspec
 
 from barnabas.server.authentication.principal import Principal
 from barnabas.server.authentication.sasl import LoginRefused, invalid_credentials
@@ -43,8 +44,7 @@ class KeysAreOld(Exception):
         self.refresh: Final = refresh
 
 
-@dataclass(frozen=True, slots=True)
-class TokenRules:
+class TokenRules(msgspec.Struct, frozen=True):
     """Which claims of a token are accepted. Times are in seconds since 1970."""
 
     issuer: str | None = None

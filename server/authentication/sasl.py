@@ -11,8 +11,9 @@ import hashlib
 import hmac
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from typing import Final, Protocol
+
+import msgspec
 
 from barnabas.metadata.records import UserScramCredentialRecord
 from barnabas.server.authentication.principal import Principal
@@ -80,8 +81,7 @@ class PlainExchange:
         return b"", Principal(name)
 
 
-@dataclass(frozen=True, slots=True)
-class TokenLogin:
+class TokenLogin(msgspec.Struct, frozen=True):
     """The data needed to check a login with a delegation token. `expires` is in seconds since 1970."""
 
     credential: UserScramCredentialRecord

@@ -9,9 +9,10 @@ import base64
 import binascii
 import hmac
 from collections.abc import Mapping
-from dataclasses import replace
 from pathlib import Path
 from typing import Final
+
+from msgspec.structs import replace
 
 from barnabas.server.http.server import Answer, Handler, HttpRequest, text_answer
 from barnabas.server.settings.settings import Settings, SettingsError

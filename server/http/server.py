@@ -16,11 +16,11 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 import h11
+import msgspec
 import trio
 
 from barnabas.net.addresses import host_port_text, parse_host_port
@@ -42,8 +42,7 @@ _LINGER_SECONDS: Final = 2.0
 _LENGTH: Final = re.compile(rb"^content-length[ \t]*:(.*)$", re.IGNORECASE | re.MULTILINE)
 
 
-@dataclass(slots=True, frozen=True)
-class HttpLimits:
+class HttpLimits(msgspec.Struct, frozen=True):
     """Bounds of a server. Sizes in bytes, times in seconds."""
 
     max_connections: int = 64
@@ -53,8 +52,7 @@ class HttpLimits:
     """The time a client gets to send a head or a body, or to read an answer. It is renewed for each 256 KiB."""
 
 
-@dataclass(slots=True, frozen=True)
-class Answer:
+class Answer(msgspec.Struct, frozen=True):
     """A response's status, type and body, and any other headers."""
 
     status: int

@@ -9,12 +9,12 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
-from dataclasses import replace
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final
 
 import trio
+from msgspec.structs import replace
 
 from barnabas.net.addresses import host_of
 from barnabas.net.transport import BACKLOG, Listener, Network, Transport

@@ -5,9 +5,9 @@ A client that is refused usually tries again at once, and one that guesses passw
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Final
 
+import msgspec
 import trio
 
 from barnabas.net.addresses import host_of
@@ -19,8 +19,7 @@ _AGAIN_SECONDS: Final = 60.0
 _MOST_REMEMBERED: Final = 1000
 
 
-@dataclass(slots=True)
-class _Told:
+class _Told(msgspec.Struct):
     at: float
     since: int = 0
     """How often it has happened since it was last logged."""

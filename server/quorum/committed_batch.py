@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+
+import msgspec
 
 from barnabas.protocol.records.batch import RecordBatch
 
 
-@dataclass(frozen=True, slots=True)
-class CommittedBatch:
+class CommittedBatch(msgspec.Struct, frozen=True):
     """A committed batch. `records` are the values of its records. It is empty for the quorum's own control batches.
 
     The first record has `base_offset`, and the last one `last_offset`. `timestamp_ms`: when its leader wrote it.

@@ -10,18 +10,18 @@ To add an API, write its line here, and a module for its handler:
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from functools import cache
 from importlib import import_module
 from typing import Final, cast
+
+import msgspec
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.message import RequestMessage
 from barnabas.protocol.messages import request_class
 
 
-@dataclass(frozen=True, slots=True)
-class Served:
+class Served(msgspec.Struct, frozen=True):
     """The nodes that serve an API, and their handlers."""
 
     broker: str | None = None

@@ -12,10 +12,10 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from dataclasses import dataclass, field
 from math import inf
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+import msgspec
 import trio
 
 from barnabas.net.descriptors import SHORTAGES
@@ -44,8 +44,7 @@ _BEFORE_YIELD_REQUESTS: Final = 64
 _BEFORE_YIELD_BYTES: Final = 4 * 1024 * 1024
 
 
-@dataclass(slots=True, frozen=True)
-class ConnectionLimits:
+class ConnectionLimits(msgspec.Struct, frozen=True):
     """Bounds of one connection. Sizes in bytes, times in seconds."""
 
     max_request_bytes: int = 100 * 1024 * 1024
@@ -63,8 +62,7 @@ class KnownHeader(NamedTuple):
     rest: bytes
 
 
-@dataclass(slots=True, frozen=True, eq=False)
-class ConnectionContext:
+class ConnectionContext(msgspec.Struct, frozen=True, eq=False):
     """The parts that all connections of a listener share. `nursery` runs their writers and async handlers.
 
     `handle` gets each frame. It raises RemoteProtocolError if the frame ends the connection.
@@ -76,13 +74,13 @@ class ConnectionContext:
     nursery: trio.Nursery
     statistics: ServerStatistics
     complaints: Complaints
-    limits: ConnectionLimits = field(default=ConnectionLimits())
+    limits: ConnectionLimits = msgspec.field(default=ConnectionLimits())
     logins: Logins | None = None
     """The listener's users, if it has SASL."""
     quotas: ClientQuotas | None = None
     memory: RequestMemory | None = None
     """The memory budget for the requests of all listeners, if there is a limit."""
-    outbox: Outbox = field(default_factory=Outbox)
+    outbox: Outbox = msgspec.field(default_factory=Outbox)
     """Shared by all listeners, because a request on one can complete requests on another."""
 
 

@@ -10,12 +10,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
 from functools import partial
 from inspect import iscoroutinefunction
 from struct import Struct
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, TypeAlias, cast
 
+import msgspec
 import trio
 
 from barnabas.net.addresses import host_of
@@ -172,8 +172,7 @@ Handler: TypeAlias = Callable[[Request], None] | Callable[[Request], Coroutine[A
 Guard: TypeAlias = Callable[[ApiKey, Handler], Handler]
 
 
-@dataclass(slots=True, eq=False)
-class Api:
+class Api(msgspec.Struct, eq=False):
     """One served API: versions from `min_version` to `max_version`, both included."""
 
     key: ApiKey
@@ -190,12 +189,11 @@ class Api:
         return served_request_class(self.key)
 
 
-@dataclass(slots=True, frozen=True)
-class Features:
+class Features(msgspec.Struct, frozen=True):
     """The features that ApiVersions reports: name -> (lowest, highest) supported level, and name -> finalised level."""
 
-    supported: Mapping[str, tuple[int, int]] = field(default_factory=dict)
-    finalized: Mapping[str, int] = field(default_factory=dict)
+    supported: Mapping[str, tuple[int, int]] = msgspec.field(default_factory=dict)
+    finalized: Mapping[str, int] = msgspec.field(default_factory=dict)
     epoch: int = -1
     """The metadata offset of the finalised levels, or -1 if it is not known yet."""
     unannounced: frozenset[ApiKey] = frozenset()

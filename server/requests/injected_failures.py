@@ -10,11 +10,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+import msgspec
 import trio
+from msgspec.structs import replace
 
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.error_replies import error_reply
@@ -29,8 +30,7 @@ FIXTURE_CLIENT_ID: Final = "barnabas-fixture"
 _SPARED: Final = re.compile(rf"(broker|controller|quorum)-\d+|{FIXTURE_CLIENT_ID}$")
 
 
-@dataclass(slots=True, eq=False)
-class ChosenFailure:
+class ChosenFailure(msgspec.Struct, eq=False):
     """A failure that a test chose, and the requests that it applies to. By default a request is only answered late,
     after `delay` seconds.
     """

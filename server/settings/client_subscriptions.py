@@ -7,8 +7,9 @@ with such an id once a minute for everything that producers measure. The pattern
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
+
+import msgspec
 
 from barnabas.metadata.client_metrics_configs import (
     CLIENT_METRICS_CONFIGS,
@@ -33,8 +34,7 @@ ATTRIBUTES: Final = (
 """The attributes that `match` can compare."""
 
 
-@dataclass(frozen=True, slots=True)
-class Subscription:
+class Subscription(msgspec.Struct, frozen=True):
     """The parsed settings of one resource."""
 
     metrics: tuple[str, ...]

@@ -9,10 +9,12 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 from typing import Any, Final, TypeAlias
+
+import msgspec
+from msgspec.structs import replace
 
 from barnabas.metadata import setting_values
 from barnabas.metadata.setting_values import Limits, limits_of, parse_value
@@ -28,8 +30,7 @@ _SENT: Final = "text in requests"
 _MOST_SENT: Final = (1 << 15) - 1
 
 
-@dataclass(slots=True, frozen=True)
-class Definition:
+class Definition(msgspec.Struct, frozen=True):
     """One setting.
 
     `valid` is Kafka's text for the legal values, or None or "" if all are. `default` is None if there is none.

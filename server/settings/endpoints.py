@@ -7,8 +7,10 @@ A listener has a name; `listener.security.protocol.map` says which security prot
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
 from typing import Final, TypeVar
+
+import msgspec
+from msgspec.structs import replace
 
 from barnabas.net.addresses import host_port_text, parse_host_port
 from barnabas.server.settings.settings import Settings, SettingsError
@@ -19,8 +21,7 @@ _PROTOCOLS: Final = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 """In the order of their numbers."""
 
 
-@dataclass(slots=True, frozen=True)
-class ListenerAddress:
+class ListenerAddress(msgspec.Struct, frozen=True):
     """A listener's name, host and port. The host may be "" (every interface); port 0 stands for any free one."""
 
     name: str

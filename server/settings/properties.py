@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
+
+import msgspec
 
 from barnabas.client.text_files import UnreadableText, read_text
 
@@ -24,8 +25,7 @@ _PLAIN_WORDS: Final = re.compile(r"[a-z-]*")
 BACKSLASH_HINT: Final = "in a value of several lines, each but the last ends with a backslash"
 
 
-@dataclass(slots=True, frozen=True)
-class Property:
+class Property(msgspec.Struct, frozen=True):
     """One entry of a file; `line` is the number of its first line, from 1."""
 
     name: str
@@ -33,8 +33,7 @@ class Property:
     line: int
 
 
-@dataclass(slots=True, frozen=True)
-class Malformed:
+class Malformed(msgspec.Struct, frozen=True):
     """A line that cannot be read, and the reason. `column` counts from 1, if it is known."""
 
     line: int

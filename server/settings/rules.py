@@ -7,14 +7,14 @@ because a node that breaks them would start and report that it is ready, but be 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from barnabas.server.settings.settings import Settings
 
 
-@dataclass(frozen=True, slots=True)
-class Rule:
+class Rule(msgspec.Struct, frozen=True):
     """`smaller` must be at most `larger`, or less than it if `strictly`. `why` says what would happen otherwise.
 
     `unless_below`: if the larger setting is less than this, it sets no limit.

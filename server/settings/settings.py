@@ -7,11 +7,13 @@ Each is reported on its own line, with its location. `unread` lists the settings
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
 from itertools import chain, starmap
 from operator import itemgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
+
+import msgspec
+from msgspec.structs import replace
 
 from barnabas.protocol.errors import LocalProtocolError
 from barnabas.server.settings.definitions import Definition, Value, is_unneeded, node_definitions, value_text
@@ -56,8 +58,7 @@ class SettingsError(Exception):
         super().__init__("\n".join(self.mistakes))
 
 
-@dataclass(slots=True, frozen=True)
-class Given:
+class Given(msgspec.Struct, frozen=True):
     """A setting with its text and its place: `file:line`, a variable or `--override`.
 
     `problem` says why there is no valid setting at this place. If a config provider gave a part of the text,

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import fields
 from typing import Final
 
 from barnabas.metadata.topic_configs import UNCLEAN_LEADER_ELECTION_ENABLE, topic_configs
 from barnabas.server.settings.settings import Settings
 from barnabas.storage.config import LogConfig
 
-_HEEDED: Final = {UNCLEAN_LEADER_ELECTION_ENABLE, *(field.name.replace("_", ".") for field in fields(LogConfig))}
+_HEEDED: Final = {UNCLEAN_LEADER_ELECTION_ENABLE, *(name.replace("_", ".") for name in LogConfig.__struct_fields__)}
 """The topic settings that have an effect."""
 
 

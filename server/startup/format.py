@@ -10,9 +10,10 @@ names them. If a quorum is already running, no node can become a first voter any
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from hashlib import sha256
 from typing import Final
+
+import msgspec
 
 from barnabas.metadata.records import MetadataRecord, encode_record
 from barnabas.net.addresses import parse_host_port
@@ -39,8 +40,7 @@ _CONTROLLERS: Final = 2
 _METADATA_TOPIC: Final = "__cluster_metadata"
 
 
-@dataclass(frozen=True, slots=True)
-class Formatted:
+class Formatted(msgspec.Struct, frozen=True):
     """The result: each directory with its id, and whether it is new."""
 
     directories: Sequence[tuple[str, bytes, bool]]

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from typing import Final, TypeAlias
+
+import msgspec
 
 from barnabas.client.tls import der
 from barnabas.client.tls.certificates import Certificate
@@ -64,8 +65,7 @@ def _escaped(value: str | bytes) -> str:
     return "".join(letter if begin <= place < end else f"\\{letter}" for place, letter in enumerate(text))
 
 
-@dataclass(frozen=True, slots=True)
-class Rule:
+class Rule(msgspec.Struct, frozen=True):
     """One rule. `pattern` is None for DEFAULT."""
 
     pattern: re.Pattern[str] | None = None

@@ -14,15 +14,15 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Sequence
-from dataclasses import dataclass
+
+import msgspec
 
 from barnabas.storage.config import LogConfig
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.segments.segment import MAX_RELATIVE_OFFSET, Segment
 
 
-@dataclass(frozen=True, slots=True)
-class Dirt:
+class Dirt(msgspec.Struct, frozen=True):
     """The part of one log that can be cleaned. Sizes are in bytes."""
 
     first_offset: int

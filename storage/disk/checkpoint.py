@@ -6,7 +6,8 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+
+import msgspec
 
 from barnabas.protocol.types import ZERO_UUID, parse_uuid, uuid_text
 
@@ -99,8 +100,7 @@ def format_partition_metadata(topic_id: bytes) -> bytes:
     return f"version: 0\ntopic_id: {uuid_text(topic_id)}".encode()
 
 
-@dataclass(frozen=True, slots=True)
-class MetaProperties:
+class MetaProperties(msgspec.Struct, frozen=True):
     """The owner of a log directory (`meta.properties`, version 1)."""
 
     cluster_id: str

@@ -13,9 +13,10 @@ from __future__ import annotations
 
 import errno
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
 from threading import Lock
 from typing import TYPE_CHECKING, TypeAlias
+
+import msgspec
 
 from barnabas.storage.disk.disk import Disk, File, StorageError
 
@@ -129,11 +130,10 @@ Write: TypeAlias = "tuple[LogDirectory, str, Mapping[TopicPartition, int], int]"
 """The directory, the file, the offsets, and the directory's `rewinds` when the offsets were collected."""
 
 
-@dataclass(slots=True)
-class Checkpoint:
+class Checkpoint(msgspec.Struct):
     """Offsets for a checkpoint. `run` may be called in any thread."""
 
-    writes: list[Write] = field(default_factory=list)
+    writes: list[Write] = msgspec.field(default_factory=list)
 
     def run(self) -> list[StorageError]:
         """Write the changes. Returns the errors of directories that must go offline."""

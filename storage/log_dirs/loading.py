@@ -6,7 +6,8 @@ Opening a log repairs it, which may change its files. So the owner of a folder i
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+
+import msgspec
 
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.storage.config import LogConfig
@@ -18,8 +19,7 @@ from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import open_log
 
 
-@dataclass(frozen=True, slots=True)
-class Unclaimed:
+class Unclaimed(msgspec.Struct, frozen=True):
     """A folder that is not the log which this broker should have."""
 
     topic_id: bytes
@@ -28,8 +28,7 @@ class Unclaimed:
     """Whether a broker has written to the folder."""
 
 
-@dataclass(slots=True)
-class LogLoad:
+class LogLoad(msgspec.Struct):
     """One log to open. `run` may be called in any thread. The result goes to `LogManager.add`."""
 
     directory: LogDirectory

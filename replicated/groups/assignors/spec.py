@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
 from typing import TypeAlias
+
+import msgspec
 
 Partitions: TypeAlias = Mapping[bytes, frozenset[int]]
 """Partitions by topic id; no set is empty. Never modified."""
@@ -13,17 +14,15 @@ Assignment: TypeAlias = dict[str, Partitions]
 """The partitions of each member, by member id. Members without partitions are included."""
 
 
-@dataclass(frozen=True, slots=True)
-class MemberSpec:
+class MemberSpec(msgspec.Struct, frozen=True):
     """One member: the ids of the existing topics that it subscribes to, and its previous target."""
 
     topics: frozenset[bytes]
-    target: Partitions = field(default_factory=dict)
+    target: Partitions = msgspec.field(default_factory=dict)
     instance_id: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class GroupSpec:
+class GroupSpec(msgspec.Struct, frozen=True):
     """All members by id, and the number of partitions of each subscribed topic."""
 
     members: Mapping[str, MemberSpec]

@@ -13,8 +13,9 @@ A member that does not send JoinGroup, and then SyncGroup, within its rebalance 
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Final
+
+from msgspec.structs import replace
 
 from barnabas.protocol.errors import ErrorCode, MalformedMessage, WireError
 from barnabas.protocol.messages.consumer_protocol_subscription import ConsumerProtocolSubscription

@@ -19,8 +19,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
 from typing import Final
+
+import msgspec
+from msgspec.structs import replace
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.groups.assignors.spec import Partitions
@@ -338,8 +340,7 @@ class ConsumerGroup:
                     del self._partition_epochs[topic_id]
 
 
-@dataclass(frozen=True, slots=True)
-class PartitionCheck:
+class PartitionCheck(msgspec.Struct, frozen=True):
     """Decides which offsets a member may commit while it is behind its group's epoch."""
 
     member: ConsumerMember

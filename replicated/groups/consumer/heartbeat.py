@@ -12,8 +12,9 @@ its data, because then the last answer was probably lost. v1 added patterns, and
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from dataclasses import replace
 from typing import Any, Final
+
+from msgspec.structs import replace
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.consumer_group_heartbeat import (

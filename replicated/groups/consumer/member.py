@@ -12,9 +12,11 @@ Special epochs: 0 joins, -1 has left, and -2 is a static member that has left fo
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from typing import Final, TypeAlias
+
+import msgspec
+from msgspec.structs import replace
 
 from barnabas.replicated.groups.assignors.spec import Partitions
 
@@ -43,24 +45,21 @@ class MemberState(IntEnum):
         return cls(value) if value in cls._value2member_map_ else cls.UNKNOWN
 
 
-@dataclass(frozen=True, slots=True)
-class ClassicProtocol:
+class ClassicProtocol(msgspec.Struct, frozen=True):
     """An assignor that a classic member offers, with its subscription for it."""
 
     name: str
     metadata: bytes
 
 
-@dataclass(frozen=True, slots=True)
-class ClassicMembership:
+class ClassicMembership(msgspec.Struct, frozen=True):
     """The state of a member that speaks the classic protocol. `protocols` is in the member's order."""
 
     session_timeout_ms: int
     protocols: tuple[ClassicProtocol, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ConsumerMember:
+class ConsumerMember(msgspec.Struct, frozen=True, kw_only=True):
     """See the module. `topic_regex` is empty or None without a pattern. `assignor` is None if the member
     chooses none.
     """
@@ -77,8 +76,8 @@ class ConsumerMember:
     topic_names: frozenset[str] = frozenset()
     topic_regex: str | None = ""
     assignor: str | None = None
-    assigned: Owned = field(default_factory=dict)
-    revoking: Owned = field(default_factory=dict)
+    assigned: Owned = msgspec.field(default_factory=dict)
+    revoking: Owned = msgspec.field(default_factory=dict)
     """Partitions that it still owns and must give back."""
     classic: ClassicMembership | None = None
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.groups.consumer.context import ConsumerContext

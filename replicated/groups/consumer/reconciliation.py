@@ -17,15 +17,16 @@ or stops the member's revocation deadline.
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable
-from dataclasses import dataclass, replace
+
+import msgspec
+from msgspec.structs import replace
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.groups.assignors.spec import Partitions
 from barnabas.replicated.groups.consumer.member import NONE_OWNED, ConsumerMember, MemberState, Owned
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Target:
+class Target(msgspec.Struct, frozen=True, kw_only=True):
     """The target of a member: the epoch of the assignment, and the member's part of it."""
 
     epoch: int
@@ -63,8 +64,7 @@ def reconcile(
             return step.advance()
 
 
-@dataclass(frozen=True, slots=True)
-class _Step:
+class _Step(msgspec.Struct, frozen=True):
     member: ConsumerMember
     target: Target
     topics: Container[bytes]

@@ -10,8 +10,9 @@ but only the coordinator compares it.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
 from hashlib import blake2b
+
+import msgspec
 
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.topics import Topic
@@ -19,8 +20,7 @@ from barnabas.metadata.topics import Topic
 _HASH_BYTES = 8
 
 
-@dataclass(frozen=True, slots=True)
-class ResolvedPattern:
+class ResolvedPattern(msgspec.Struct, frozen=True):
     """The topics that matched a pattern in the metadata at `version` (an offset), looked up at `timestamp_ms`."""
 
     topics: frozenset[str]
@@ -28,8 +28,7 @@ class ResolvedPattern:
     timestamp_ms: int
 
 
-@dataclass(frozen=True, slots=True)
-class SubscribedTopics:
+class SubscribedTopics(msgspec.Struct, frozen=True):
     """The ids of the topics of one subscription, looked up on demand."""
 
     image: MetadataImage

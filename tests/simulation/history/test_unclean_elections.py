@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+import dataclasses
+from dataclasses import dataclass
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from barnabas.metadata.records import LeaderRecoveryState
 from barnabas.metadata.topics import PartitionImage
@@ -206,7 +208,7 @@ def test_unclean_elections_are_had_by_one_seed_in_six_and_change_nothing_else_th
         assert forced.load.unclean is not None
         assert forced.plan is not None
         assert forced.plan.lone > 0
-        assert replace(forced.load, unclean=None) == replace(scenario.load, unclean=None)
+        assert dataclasses.replace(forced.load, unclean=None) == dataclasses.replace(scenario.load, unclean=None)
         if scenario.load.unclean is not None:
             assert forced == scenario
 

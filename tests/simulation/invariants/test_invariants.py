@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+import dataclasses
+from dataclasses import dataclass, field
 from random import Random
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from barnabas.client.groups.subscriptions import encode_assignment, encode_subscription
 from barnabas.metadata.records import LeaderRecoveryState
@@ -102,7 +104,11 @@ def test_aborted_transactions_are_those_of_the_log() -> None:
     log = SimpleNamespace(segments=[SimpleNamespace(transaction_index=index)])
     first, second, other = Batch(1, 8, marker=0), Batch(2, 9, marker=0), Batch(3, 10, marker=1)
     check_aborted("it", log, log_of(Batch(1, 3), Batch(2, 5), Batch(3, 6), first, second, other))
-    for ends in [(first, second, replace(other, marker=0)), (first, other), (replace(first, marker=1), second)]:
+    for ends in [
+        (first, second, dataclasses.replace(other, marker=0)),
+        (first, other),
+        (dataclasses.replace(first, marker=1), second),
+    ]:
         with pytest.raises(Violation, match="aborted are"):
             check_aborted("it", log, log_of(Batch(1, 3), Batch(2, 5), Batch(3, 6), *ends))
 

@@ -7,9 +7,10 @@ Handlers are asked as over the wire.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
+
+from msgspec.structs import replace
 
 from barnabas.broker.handlers.transactions.add_offsets_to_txn import AddOffsetsToTxnHandler
 from barnabas.broker.handlers.transactions.add_partitions_to_txn import AddPartitionsToTxnHandler

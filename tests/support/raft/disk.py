@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import random
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
 
 from barnabas.protocol.errors import ErrorCode
 from barnabas.raft.election_state import ElectionState

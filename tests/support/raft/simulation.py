@@ -12,9 +12,11 @@ import heapq
 import random
 from bisect import bisect_left
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import cache
 from typing import NoReturn
+
+from msgspec.structs import replace
 
 from barnabas.raft.config import Identity, RaftConfig
 from barnabas.raft.events import (

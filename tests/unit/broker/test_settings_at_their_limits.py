@@ -8,11 +8,11 @@ that roll, flushes, retention, compaction with tombstones, a restart in order an
 from __future__ import annotations
 
 import random
-from dataclasses import fields as fields_of
 from pathlib import Path
 from typing import Any, cast
 
 import pytest
+from msgspec.structs import fields as fields_of
 
 from barnabas.broker.dynamic_config import ConfigView, dynamic_broker_configs, parse_log_config
 from barnabas.broker.handlers.configs.alter_configs import AlterConfigsHandler

@@ -6,6 +6,7 @@ import dataclasses
 import random
 from typing import Any
 
+import msgspec
 import pytest
 
 from barnabas.controller.config import ControllerConfig
@@ -262,8 +263,10 @@ def test_an_older_cluster_is_raised_to_the_newest_level(cluster: ControllerHarne
         **broker.features,
         "metadata.version": FeatureRange(name="metadata.version", min_supported=30, max_supported=30),
     }
-    brokers = state.image.cluster.brokers.set(1, dataclasses.replace(broker, features=older))
-    state.image = dataclasses.replace(state.image, cluster=dataclasses.replace(state.image.cluster, brokers=brokers))
+    brokers = state.image.cluster.brokers.set(1, msgspec.structs.replace(broker, features=older))
+    state.image = dataclasses.replace(
+        state.image, cluster=msgspec.structs.replace(state.image.cluster, brokers=brokers)
+    )
     with pytest.raises(WireError, match="Broker 1 only supports versions 30-30"):
         handle_update_features(state, request, CONTEXT)
 

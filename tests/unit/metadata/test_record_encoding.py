@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import contextlib
-import dataclasses
 
 import msgpack
+import msgspec
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -174,7 +174,7 @@ def test_a_missing_field_is_named() -> None:
 def test_field_numbers_never_change() -> None:
     """A number is a field's place: what this release writes must be readable for ever. Only ever add to the ends."""
     assert {
-        cls.__name__: [field.name for field in dataclasses.fields(cls)]
+        cls.__name__: [field.name for field in msgspec.structs.fields(cls)]
         for cls in (r.RegisterBrokerRecord, r.PartitionRecord, r.PartitionChangeRecord, r.Endpoint)
     } == {
         "RegisterBrokerRecord": [

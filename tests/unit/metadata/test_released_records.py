@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import dataclasses
 from typing import Any, get_args
 
+import msgspec
 import pytest
 
 from barnabas.metadata.records import Endpoint, FeatureRange, MetadataRecord
@@ -31,15 +31,15 @@ RECORDS: dict[int, Any] = {record.TYPE: record for record in get_args(MetadataRe
 
 
 def names(record: Any) -> list[str]:
-    return [field.name for field in dataclasses.fields(record)]
+    return [field.name for field in msgspec.structs.fields(record)]
 
 
 @pytest.mark.parametrize("kind", RELEASED)
 def test_new_fields_come_last_and_have_a_default(kind: int) -> None:
     released = RELEASED[kind].split()
     assert names(RECORDS[kind])[: len(released)] == released
-    added = dataclasses.fields(RECORDS[kind])[len(released) :]
-    assert [field.name for field in added if field.default is dataclasses.MISSING] == []
+    added = msgspec.structs.fields(RECORDS[kind])[len(released) :]
+    assert [field.name for field in added if field.required] == []
 
 
 def test_the_parts_of_registrations_stay() -> None:

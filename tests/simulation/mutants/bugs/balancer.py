@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 from unittest import mock
+
+from msgspec.structs import replace
 
 from barnabas.controller.partitions import balancer
 from barnabas.controller.partitions.balancer import Balancer

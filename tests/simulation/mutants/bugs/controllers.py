@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from typing import Any, Final
 
 from immutables import Map
+from msgspec.structs import replace
 
 from barnabas.broker.lifecycle.driver import LifecycleDriver
 from barnabas.broker.metadata.loader import MetadataLoader

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from typing import Any, Final
+
+from msgspec.structs import replace
 
 from barnabas.broker import log_directories
 from barnabas.broker.log_dirs.replica_moves import ReplicaMoves

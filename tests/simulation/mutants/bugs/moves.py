@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from functools import partial
 from typing import Any, Final
+
+from msgspec.structs import replace
 
 from barnabas.broker.coordinators.loading import ShardLoader
 from barnabas.broker.fetch.replication_throttle import Throttle

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
+from msgspec.structs import force_setattr
+
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.progress import majority_offset
 from barnabas.raft.quorum_state import QuorumState
@@ -60,7 +62,7 @@ def _fetch_as_of_the_leaders_epoch(original: Callable[..., bool], state: QuorumS
 def _believe_any_answer(original: Callable[..., bool], state: QuorumState, request: Any, *args: Any) -> bool:
     if request.offset != state.log.end_offset:
         return False
-    object.__setattr__(request, "last_epoch", state.log.last_epoch)
+    force_setattr(request, "last_epoch", state.log.last_epoch)
     return original(state, request, *args)
 
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from typing import Any, Final
 
 import trio
+from msgspec.structs import replace
 
 from barnabas.broker.coordinators import loading
 from barnabas.broker.partitions.partition import Partition

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 import trio
+from msgspec.structs import force_setattr
 
 from barnabas.broker.coordinators.shard import ShardState
 from barnabas.metadata.records import PartitionRecord, TopicRecord
@@ -270,11 +271,11 @@ async def test_a_machine_that_cannot_replay_is_tried_again(house: LedgerHarness)
         machine.broken_replay = True
         return machine
 
-    object.__setattr__(house.ledgers.kind, "new_machine", broken)
+    force_setattr(house.ledgers.kind, "new_machine", broken)
     house.change(TOPIC, leader=1)
     await house.blocked()
     assert state(house) == LOADING
-    object.__setattr__(house.ledgers.kind, "new_machine", new_machine)
+    force_setattr(house.ledgers.kind, "new_machine", new_machine)
     house.advance(1.0)
     await house.blocked()
     assert house.get("a") == 1

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import force_setattr
 
 from barnabas.broker.coordinators.coordinators import java_hash, partition_of
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError, WireError
@@ -325,7 +326,7 @@ async def test_no_batch_of_mixed_producers_is_prepared(house: LedgerHarness) -> 
 
 @pytest.mark.parametrize("codec", [1, 2, 3, 4])
 async def test_compression(house: LedgerHarness, codec: int) -> None:
-    object.__setattr__(house.ledgers.kind, "compression", codec)
+    force_setattr(house.ledgers.kind, "compression", codec)
     await house.lead()
     house.put("a", 1)
     (batch,) = iter_batches(b"".join(batch.view for batch in house.partition(TOPIC).log.read_batches(0)))

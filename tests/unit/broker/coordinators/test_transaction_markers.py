@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from random import Random
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from barnabas.broker.channels.peer_channels import PeerUnavailable
 from barnabas.broker.transactions.marker_sender import MarkerSender

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import shutil
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from barnabas.broker.lifecycle.load_reports import LoadReports
 from barnabas.controller.state.broker_loads import BrokerLoads

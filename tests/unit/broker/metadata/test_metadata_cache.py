@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
+from msgspec.structs import replace
 
 from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.metadata.loader import MetadataLoader, whole_image_delta

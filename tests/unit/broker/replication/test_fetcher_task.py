@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import trio
+from msgspec.structs import force_setattr
 from trio.testing import MockClock, wait_all_tasks_blocked
 
 from barnabas.broker.background import EventLoopBackground
@@ -60,7 +61,7 @@ class Pair:
         for purgatory in (manager._produces, manager._fetches):
             purgatory._timers, purgatory._clock = timers, trio.current_time
         manager.flusher._background, manager.flusher._clock = background, trio.current_time
-        object.__setattr__(manager.config, "broker_id", broker_id)
+        force_setattr(manager.config, "broker_id", broker_id)
         return broker
 
     async def start(self) -> None:
@@ -318,7 +319,7 @@ async def test_many_idle_partitions_cost_nothing(tmp_path: Path, autojump_clock:
             handled.append(request.body)
             original(request)
 
-        object.__setattr__(both.server.table.find(ApiKey.FETCH), "handler", handle)
+        force_setattr(both.server.table.find(ApiKey.FETCH), "handler", handle)
         await trio.sleep(5)
         assert 8 <= len(handled) <= 12
         assert not any(body.topics or body.forgotten_topics_data for body in handled)

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import dataclasses
 import json
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from barnabas.metadata.log_epochs import LogEpochs
 from barnabas.metadata.records import ConfigRecord, MetadataRecord, encode_record
@@ -104,7 +105,7 @@ def test_a_backup_brings_back_what_has_changed_since(controller: Path, tmp_path:
     assert file.stat().st_mode & 0o077 == 0
     backup = Backup.read(file)
     before = MetadataFiles.find(controller).image()
-    assert [*backup.image.records()] == [*replace(before, log_epochs=LogEpochs((3,), (2,))).records()]
+    assert [*backup.image.records()] == [*dataclasses.replace(before, log_epochs=LogEpochs((3,), (2,))).records()]
 
     changes = [replace(CONFIG, value="6"), *topic("new", 1)]
     later = build_batch([(0, None, encode_record(record)) for record in changes], base_offset=5, leader_epoch=3)

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from contextlib import closing
-from dataclasses import replace
 from random import Random
 
 import pytest
+from msgspec.structs import replace
 
 from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.storage.compaction.cleaner import Cleaning, CleaningAborted
