@@ -28,8 +28,7 @@ if TYPE_CHECKING:
 
 def dev_command(layout: Layout, *, restart: bool, fresh: bool = False, owner: str = "nobody") -> list[str]:
     """The command line that turns this process into `barnabas dev`. For `owner`, see `barnabas.local.run`."""
-    shape = [str(layout.directory), layout.controllers, layout.brokers, layout.base_port, layout.overrides]
-    return _command("dev", [*shape, layout.secure, layout.host, layout.schema_registry, restart, fresh, owner])
+    return _command("dev", [layout.to_json(), restart, fresh, owner])
 
 
 def node_command(role: Role | None, config: Path | None, overrides: Sequence[str]) -> list[str]:
@@ -72,19 +71,7 @@ def main(arguments: Sequence[str]) -> int:
         return failure.code
 
 
-def _dev(
-    directory: str,
-    controllers: int,
-    brokers: int,
-    base_port: int,
-    overrides: Sequence[str],
-    secure: bool,
-    host: str | None,
-    schema_registry: bool,
-    restart: bool,
-    fresh: bool,
-    owner: Owner,
-) -> int:
+def _dev(layout: str, restart: bool, fresh: bool, owner: Owner) -> int:
     import gc
 
     gc.disable()  # imports create no garbage; each node enables the collector again after the fork
@@ -98,9 +85,7 @@ def _dev(
 
         screen = LiveScreen()
     try:
-        shape = (controllers, brokers, base_port, tuple(overrides), secure, host, schema_registry)
-        layout = Layout(Path(directory), *shape)
-        run(layout, restart=restart, fresh=fresh, owner=owner, screen=screen)
+        run(Layout.from_json(layout), restart=restart, fresh=fresh, owner=owner, screen=screen)
     except (LayoutError, NodeDidNotStart) as error:
         say(f"barnabas dev: {error}", err=True)
         return EXIT_FAILED

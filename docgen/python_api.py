@@ -22,10 +22,7 @@ from barnabas.client.offsets import ListedOffset
 from barnabas.client.producer.receipts import Receipt
 from barnabas.client.schemas.rest import BlockingRegistry
 from barnabas.client.security import SecuritySettings
-from barnabas.local.in_thread import EmbeddedError
-from barnabas.local.secure.access import ClientAccess
 from barnabas.testing import containers
-from barnabas.testing.errors import ClusterError
 from barnabas.testing.processes import Cluster, ClusterNode
 from barnabas.testing.running import Kafka
 from docgen import markdown
@@ -150,7 +147,7 @@ PAGES: Final = (
         "[Test your application](../../applications/testing.md) has examples.",
         {
             **_named(testing, *_exported(testing)),
-            **_unexported(Kafka, Cluster, ClusterNode, ClientAccess, ClusterError, EmbeddedError),
+            **_unexported(Kafka, Cluster, ClusterNode),
             **_named(containers, "KafkaContainer", "RedpandaContainer"),
         },
     ),

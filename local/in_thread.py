@@ -20,6 +20,7 @@ import trio
 
 from barnabas.broker.process import run_broker
 from barnabas.controller.process import run_controller
+from barnabas.local.errors import EmbeddedError
 from barnabas.local.secure.protection import BROKERS, client_listeners
 from barnabas.net.addresses import host_port_text
 from barnabas.net.descriptors import raise_limit
@@ -52,10 +53,6 @@ _ONE_BROKER: Final = {
     "group.initial.rebalance.delay.ms": 0,
 }
 """Kafka's defaults for these need three brokers. Also, a new group does not wait for a second member."""
-
-
-class EmbeddedError(Exception):
-    """The nodes did not start, did not stop, or died. The text or the cause says why."""
 
 
 class _BoundNetwork:

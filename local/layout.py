@@ -1,9 +1,10 @@
 """The files of a development cluster, and the content of `cluster.json`.
 
 Brokers are numbered from 1, and their ports count up from the base port. Controllers are numbered from 101, and their
-ports count up from the base port + 100. The schema registry is 201 and listens on the base port + 199. Each HTTP port
-is another 200 higher. With `--host`, brokers also listen on ports from the base port + 50. The controllers' addresses
-are part of the metadata log, so a directory keeps the shape and the ports it was created with.
+ports count up from the base port + 100. Services are numbered from 201, and their ports count down from the base
+port + 199. Each HTTP port is another 200 higher. With `--host`, brokers also listen on ports from the base port + 50.
+The controllers' addresses are part of the metadata log, so a directory keeps the shape and the ports it was created
+with.
 """
 
 from __future__ import annotations
@@ -14,12 +15,12 @@ import shutil
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Literal
 
-from barnabas.local.secure.protection import AUTHORITY_FILE, client_listeners, local_protection
+from barnabas.local.secure.access import ClientAccess
+from barnabas.local.secure.protection import client_listeners, local_protection
+from barnabas.local.services import SERVICES
+from barnabas.local.services.service import Service, Site
 from barnabas.protocol.types import parse_uuid, uuid_text
-
-Role = Literal["broker", "controller", "registry"]
 
 SECURITY_FOLDER = "secure"
 DEFAULT_NAME = ".barnabas"
@@ -27,8 +28,7 @@ HOST = "127.0.0.1"
 CONTROLLER_OFFSET = 100
 HTTP_OFFSET = 200
 HOST_OFFSET = 50
-REGISTRY_OFFSET = 199
-REGISTRY_ID = 201
+SERVICE_OFFSET = 200
 MAX_NODES = 100
 
 
@@ -41,9 +41,11 @@ class NodeSpec:
     """One node: its identity, its addresses (host:port) and its files."""
 
     id: int
-    role: Role
+    role: str
     port: int
     directory: Path
+    service: Service | None = None
+    """None for a broker or a controller."""
 
     @property
     def name(self) -> str:
@@ -67,7 +69,7 @@ class NodeSpec:
 
     @property
     def data_directory(self) -> Path:
-        return self.directory if self.role == "registry" else self.directory / "data"
+        return self.directory / "data" if self.service is None else self.directory
 
     @property
     def log_file(self) -> Path:
@@ -96,17 +98,20 @@ class Layout:
     """Whether all connections are encrypted, and clients log in with a password."""
     host: str | None = None
     """The name by which containers and other machines reach this machine. None if they may not connect."""
-    schema_registry: bool = False
-    """Whether a schema registry runs beside the cluster."""
+    services: tuple[str, ...] = ()
+    """The names of the services that run beside the cluster."""
     nodes: tuple[NodeSpec, ...] = field(init=False)
     """The controllers, then the brokers."""
 
     def __post_init__(self) -> None:
         if not 1 <= self.controllers < MAX_NODES or not 1 <= self.brokers < MAX_NODES:
             raise LayoutError(f"a cluster has 1 to {MAX_NODES - 1} controllers and the same number of brokers")
-        highest = CONTROLLER_OFFSET + HTTP_OFFSET + self.controllers
-        if self.schema_registry:
-            highest = REGISTRY_OFFSET + HTTP_OFFSET
+        if unknown := [name for name in self.services if name not in SERVICES]:
+            raise LayoutError(f"there is no service {unknown[0]!r}, only {', '.join(SERVICES)}")
+        offsets = [spec.port - self.base_port for spec in self.service_nodes]
+        if any(offset < CONTROLLER_OFFSET + self.controllers for offset in offsets):
+            raise LayoutError(f"these services leave ports for {min(offsets) - CONTROLLER_OFFSET} controllers at most")
+        highest = max([CONTROLLER_OFFSET + self.controllers, *offsets]) + HTTP_OFFSET
         if self.base_port < 1 or self.base_port + highest > 65535:
             raise LayoutError(f"base port {self.base_port} does not leave room for ports up to base port + {highest}")
         if self.host is not None and (self.secure or self.brokers > CONTROLLER_OFFSET - HOST_OFFSET):
@@ -115,23 +120,41 @@ class Layout:
         specs += [self._spec("broker", i) for i in range(self.brokers)]
         object.__setattr__(self, "nodes", tuple(specs))
 
-    def _spec(self, role: Role, index: int) -> NodeSpec:
+    def _spec(self, role: str, index: int) -> NodeSpec:
         offset = CONTROLLER_OFFSET if role == "controller" else 0
         node_id = offset + index + 1
         return NodeSpec(node_id, role, self.base_port + offset + index, self.directory / f"{role}-{node_id}")
 
+    def _service_spec(self, service: Service) -> NodeSpec:
+        node_id, port = SERVICE_OFFSET + service.number, self.base_port + SERVICE_OFFSET - service.number
+        return NodeSpec(node_id, service.role, port, self.directory / f"{service.role}-{node_id}", service)
+
     @property
-    def registry(self) -> NodeSpec:
-        """The schema registry, whether this run has one or not."""
-        directory = self.directory / f"registry-{REGISTRY_ID}"
-        return NodeSpec(REGISTRY_ID, "registry", self.base_port + REGISTRY_OFFSET, directory)
+    def service_nodes(self) -> tuple[NodeSpec, ...]:
+        """The processes of the services."""
+        return tuple(self._service_spec(service) for service in self._services)
+
+    @property
+    def _services(self) -> list[Service]:
+        return [service for name, service in SERVICES.items() if name in self.services]
 
     @property
     def processes(self) -> tuple[NodeSpec, ...]:
         """Everything that runs."""
-        return (*self.nodes, self.registry) if self.schema_registry else self.nodes
+        return (*self.nodes, *self.service_nodes)
 
-    def of(self, role: Role) -> list[NodeSpec]:
+    def to_json(self) -> str:
+        """The layout as an argument for another process."""
+        shape = [self.controllers, self.brokers, self.base_port, self.overrides, self.secure, self.host, self.services]
+        return json.dumps([str(self.directory), *shape])
+
+    @classmethod
+    def from_json(cls, text: str) -> Layout:
+        """The reverse of `to_json`."""
+        directory, controllers, brokers, base_port, overrides, secure, host, services = json.loads(text)
+        return cls(Path(directory), controllers, brokers, base_port, tuple(overrides), secure, host, tuple(services))
+
+    def of(self, role: str) -> list[NodeSpec]:
         """The nodes of one role, in order of their ids."""
         return [node for node in self.nodes if node.role == role]
 
@@ -145,10 +168,24 @@ class Layout:
         """The same for containers and other machines."""
         return ",".join(f"{self.host}:{node.port + HOST_OFFSET}" for node in self.of("broker"))
 
+    def url(self, service: Service, host: str = HOST) -> str:
+        """The service's URL, by default for clients on this machine."""
+        return f"{'https' if self.secure else 'http'}://{host}:{self._service_spec(service).port}"
+
     @property
-    def registry_url(self) -> str | None:
-        """`schema.registry.url` for clients on this machine."""
-        return f"{'https' if self.secure else 'http'}://{self.registry.listener}" if self.schema_registry else None
+    def urls(self) -> dict[str, str]:
+        """The URLs of the services, by name."""
+        return {service.name: self.url(service) for service in self._services}
+
+    @property
+    def service_lines(self) -> list[str]:
+        """The lines that tell people the URLs of the services."""
+        lines = []
+        for service in self._services:
+            lines.append(f"{service.url_setting}={self.url(service)}")
+            if self.host is not None:
+                lines.append(f"from elsewhere: {service.url_setting}={self.url(service, self.host)}")
+        return lines
 
     @property
     def cluster_file(self) -> Path:
@@ -186,7 +223,7 @@ class Layout:
             **shared,
             "listeners": client_listeners(node.listener, secure=self.secure),
             **self._elsewhere(node),
-            **self._schema_checks(),
+            **self._for_services(),
             "barnabas.test.controls": "true",
             "offsets.topic.replication.factor": str(replicas),
             "transaction.state.log.replication.factor": str(replicas),
@@ -204,21 +241,10 @@ class Layout:
             "advertised.listeners": f"PLAINTEXT://{node.listener},HOST://{self.host}:{port}",
         }
 
-    def _schema_checks(self) -> dict[str, str]:
-        """With these settings a broker can ask the registry, for topics with `confluent.value.schema.validation`."""
-        if self.registry_url is None:
-            return {}
-        settings = {"confluent.schema.registry.url": self.registry_url}
-        if self.secure:
-            from barnabas.local.secure.access import CLIENT_FILE
-
-            login = f"${{file:{self.security_directory / CLIENT_FILE}:basic.auth.user.info}}"
-            settings |= {
-                "confluent.ssl.truststore.location": str(self.security_directory / AUTHORITY_FILE),
-                "confluent.basic.auth.user.info": login,
-                "config.providers": "file",
-                "config.providers.file.class": "org.apache.kafka.common.config.provider.FileConfigProvider",
-            }
+    def _for_services(self) -> dict[str, str]:
+        settings: dict[str, str] = {}
+        for service in self._services:
+            settings |= service.broker_settings(self.url(service), self.security_directory if self.secure else None)
         return settings
 
     def _protection(self, node: NodeSpec) -> dict[str, str]:
@@ -230,9 +256,17 @@ class Layout:
         """Write every node's configuration file. The files are rewritten at each start."""
         for node in self.nodes:
             node.directory.mkdir(parents=True, exist_ok=True)
-            lines = [f"# {node.name} of the development cluster; written at each start of `barnabas dev`"]
-            lines += [f"{name}={value}" for name, value in self.properties(node).items()]
-            write_whole(node.config_file, "\n".join(lines) + "\n")
+            _write_settings(node, self.properties(node))
+
+    def write_service_properties(self, access: ClientAccess | None) -> None:
+        """The same for the services. `access` has the settings for clients of a secure cluster."""
+        for service in self._services:
+            node = self._service_spec(service)
+            listener = self.url(service, HOST if self.host is None else "0.0.0.0")
+            settings = service.settings(Site(listener, self.bootstrap, self.urls, self.security_directory, access))
+            node.directory.mkdir(mode=0o700, exist_ok=True)
+            _write_settings(node, {**settings, "http.listener": node.http})
+            node.config_file.chmod(0o600)  # in a secure cluster, the settings contain a password
 
     def remember(self, new_uuid: Callable[[], bytes]) -> Identity:
         """The cluster's identity, which is kept in the directory. `new_uuid` generates it for a new directory.
@@ -267,7 +301,7 @@ class Layout:
         except FileNotFoundError:
             return
         layout = Layout(self.directory, was["controllers"], was["brokers"], was["base_port"])
-        for node in (*layout.nodes, layout.registry):
+        for node in (*layout.nodes, *map(layout._service_spec, SERVICES.values())):
             shutil.rmtree(node.directory, ignore_errors=True)
         self.cluster_file.unlink(missing_ok=True)
         self.identity_file.unlink()
@@ -303,9 +337,14 @@ class Layout:
             for node in self.processes
         ]
         cluster: dict[str, object] = {"bootstrap": self.bootstrap, "secure": self.secure, "nodes": nodes}
-        if self.registry_url is not None:
-            cluster["schema.registry.url"] = self.registry_url
+        cluster |= {service.url_setting: self.url(service) for service in self._services}
         write_whole(self.cluster_file, json.dumps(cluster, indent=1) + "\n")
+
+
+def _write_settings(node: NodeSpec, settings: dict[str, str]) -> None:
+    lines = [f"# {node.name} of the development cluster; written at each start of `barnabas dev`"]
+    lines += [f"{name}={value}" for name, value in settings.items()]
+    write_whole(node.config_file, "\n".join(lines) + "\n")
 
 
 def write_whole(path: Path, text: str) -> None:

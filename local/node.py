@@ -66,7 +66,6 @@ def preload() -> None:
     """Import everything that a node needs, once before the nodes are forked. The garbage collector ignores it from then
     on.
     """
-    logging.load_structlog()
     for name in LATE_IMPORTS:
         importlib.import_module(name)
     for message, version in FIRST_MESSAGES:

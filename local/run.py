@@ -14,7 +14,8 @@ from barnabas.local.delay import Delay
 from barnabas.local.layout import DEFAULT_NAME, HOST, Layout, LayoutError, NodeSpec, write_whole
 from barnabas.local.node import preload, run_node
 from barnabas.local.screen import Screen
-from barnabas.local.services.schema_registry import write_registry_files
+from barnabas.local.services import SERVICES
+from barnabas.local.services.schema_registry import SchemaRegistry
 from barnabas.local.supervisor import NodeDidNotStart, Supervisor
 from barnabas.metadata.records import MetadataRecord
 from barnabas.net.descriptors import raise_limit
@@ -56,8 +57,8 @@ def run(
         try:
             for_clients = prepare(layout)
             preload()
-            if layout.schema_registry:
-                import barnabas.registry.program  # noqa: F401 - once, before the processes are forked
+            for name in layout.services:
+                SERVICES[name].program()  # imports it once, before the processes are forked
             with screen.opened():
                 delay = Delay(screen.explain)
 
@@ -103,6 +104,7 @@ def prepare(layout: Layout) -> Sequence[str]:
         _look_for_lost_voters(layout)
     layout.write_properties()
     users, access = _secure(layout)
+    layout.write_service_properties(access)
     voters = VoterSet(
         tuple(
             Voter(ReplicaKey(node.id, identity.voters[node.id]), (VoterEndpoint("CONTROLLER", HOST, node.port),))
@@ -136,7 +138,7 @@ def _for_clients(layout: Layout, access: ClientAccess | None) -> Sequence[str]:
     elsewhere = f"from elsewhere: bootstrap.servers={layout.bootstrap_elsewhere}"
     return [
         *([] if layout.host is None else [elsewhere]),
-        *(write_registry_files(layout, access) if layout.schema_registry else []),
+        *layout.service_lines,
         *([] if access is None else access.lines),
     ]
 
@@ -148,7 +150,7 @@ def _secure(layout: Layout) -> tuple[Sequence[MetadataRecord], ClientAccess | No
     from barnabas.local.secure.files import LocalSecurity  # imports all of cryptography
 
     security = LocalSecurity(layout.security_directory)
-    return security.first_user(), security.access(layout.bootstrap, layout.registry_url)
+    return security.first_user(), security.access(layout.bootstrap, layout.urls.get(SchemaRegistry.name))
 
 
 def _look_for_lost_voters(layout: Layout) -> None:
@@ -161,8 +163,6 @@ def _look_for_lost_voters(layout: Layout) -> None:
 
 
 def _run_child(overrides: tuple[str, ...], node: NodeSpec, channel: int) -> int:
-    if node.role != "registry":
-        return run_node(node.role, node.config_file, overrides, channel=channel)
-    from barnabas.registry.program import run as run_registry
-
-    return run_registry(node.config_file, (), channel=channel)
+    if node.service is not None:
+        return node.service.program()(node.config_file, (), channel=channel)
+    return run_node("broker" if node.role == "broker" else "controller", node.config_file, overrides, channel=channel)

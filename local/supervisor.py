@@ -203,14 +203,15 @@ class Supervisor:
                 self._go_on_starting()
 
     def _go_on_starting(self) -> None:
-        """Start the schema registry once the cluster is ready. Startup is complete when the registry is ready."""
+        """Start the services once the cluster is ready. Startup is complete when they are ready too."""
         if any(self.nodes[spec.id].state != "ready" for spec in self.layout.nodes):
             return
-        registry = self.nodes.get(self.layout.registry.id)
-        if registry is not None and registry.pid is None:
-            self._start(registry)
+        services = [self.nodes[spec.id] for spec in self.layout.service_nodes]
+        if waiting := [node for node in services if node.state == "stopped"]:
+            for node in waiting:
+                self._start(node)
             self._write_cluster_file()
-        elif registry is None or registry.state == "ready":
+        elif all(node.state == "ready" for node in services):
             self._announced = True
             # Report all lines together, because `--detach` prints only the output that exists when it finds the first
             # line.
@@ -281,15 +282,15 @@ class Supervisor:
     # Stopping
 
     def _stop_all(self, refresh: Callable[[], float | None]) -> None:
-        """SIGTERM to brokers, then to controllers, then SIGKILL; a second Ctrl-C goes to SIGKILL at once."""
+        """SIGTERM to services and brokers, then to controllers, then SIGKILL. A second Ctrl-C kills at once."""
         self._stopping = True
         self._stop_signals = max(self._stop_signals, 1)
         began = time.monotonic()
         for node in self.nodes.values():
             node.signal(signal.SIGCONT)
-        for roles, seconds in ((("registry", "broker"), BROKER_STOP_SECONDS), (("controller",), STOP_SECONDS)):
+        for controllers, seconds in ((False, BROKER_STOP_SECONDS), (True, STOP_SECONDS)):
             for node in self.nodes.values():
-                if node.spec.role in roles and node.pid is not None:
+                if (node.spec.role == "controller") == controllers and node.pid is not None:
                     self._ask_to_stop(node)
             while self._stop_signals < 2 and any(node.pid and node.asked_to_stop for node in self.nodes.values()):
                 left = began + seconds - time.monotonic()

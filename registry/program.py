@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import gc
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import trio
 
@@ -46,6 +46,15 @@ def run(config: Path, overrides: Sequence[str], *, channel: int | None = None) -
     except (ValueError, ConfigurationError) as error:
         return report(SettingsError([f"{config}: {line}" for line in str(error).splitlines()]))
     return run_process(partial(_main, settings, security, tls, channel), own, node="registry")
+
+
+async def serve_locally(
+    bootstrap: str, client: Mapping[str, Any], port: int, level: str, task_status: trio.TaskStatus[str]
+) -> None:
+    """Run a registry on 127.0.0.1 inside another program. `client` has the arguments for its `Cluster`."""
+    settings = RegistrySettings(bootstrap, f"127.0.0.1:{port}", level=level)
+    async with Cluster(bootstrap, **client) as cluster:
+        await run_registry(settings, cluster, TcpNetwork(), task_status=task_status)
 
 
 def _read(config: Path, overrides: Sequence[str]) -> dict[str, str]:

@@ -1,19 +1,21 @@
-"""How a node writes its log: structlog events, one line each, as JSON or for people, to standard error or a file.
+"""How a node writes its log: events with values, one line each, as JSON or for people, to standard error or a file.
 
 A module gets its logger from `get_logger`, and spells out the name. Operators use these names in `barnabas config alter
 logger`, so a name stays when its module moves. A node in its own process calls `set_up`. A node inside another program
 leaves the program's structlog alone, and calls `set_up_embedded`. Nothing is logged on hot paths.
 
-structlog is imported lazily, because the import takes 75 ms. That is a quarter of the startup time of `embedded()`,
-which does not need it.
+structlog formats the log for people, and takes the events of a program that has set it up. It is imported only then,
+because it imports rich: together they cost 0.1 s and 6 MB in each process.
 """
 
 from __future__ import annotations
 
+import json
 import logging
 import sys
 import traceback
-from collections.abc import Sequence
+from collections.abc import Mapping
+from datetime import UTC, datetime
 from typing import Any, Final, TextIO
 
 from barnabas.server.failure import NodeFailure
@@ -26,12 +28,13 @@ _NAMES: Final = {"debug": "DEBUG", "info": "INFO", "warning": "WARN", "error": "
 """Kafka's names for the values of `barnabas.log.level`."""
 _PROGRAMS_LOGGER: Final = logging.getLogger("barnabas")
 _embedded = False
+_json_lines: _JsonLines | None = None
 levels: Final = LogLevels()
 """The levels for a node that runs in its own process."""
 
 
 class Logger:
-    """Hands events to structlog: a text that does not vary, and values by name."""
+    """Logs events: a text that does not vary, and values by name."""
 
     __slots__ = ("_name",)
 
@@ -67,18 +70,25 @@ class Logger:
             exception = values.pop("exc_info", False)
             text = " ".join(f"{name}={value!r}" for name, value in {"event": event, **values}.items())
             _PROGRAMS_LOGGER.log(number, "%s", text, exc_info=exception)
-            return
-        import structlog
+        elif _json_lines is not None and not _has_set_up_structlog():
+            _json_lines.write(level, event, values)
+        else:
+            import structlog
 
-        getattr(structlog.get_logger(self._name), level)(event, **values)
+            getattr(structlog.get_logger(self._name), level)(event, **values)
 
 
 def _without_provided(values: dict[str, Any]) -> dict[str, Any]:
     """An event's values, and its traceback as text, without anything that a config provider gave."""
+    return {name: hidden_within(value) for name, value in _with_traceback(values).items()}
+
+
+def _with_traceback(values: dict[str, Any]) -> dict[str, Any]:
+    """Replace `exc_info` by `exception`, the text of the traceback."""
     if error := values.pop("exc_info", None):
         error = error if isinstance(error, BaseException) else sys.exception()
         values["exception"] = "".join(traceback.format_exception(error)).rstrip()
-    return {name: hidden_within(value) for name, value in values.items()}
+    return values
 
 
 def get_logger(name: str) -> Logger:
@@ -118,56 +128,55 @@ class LineWriter:
     log = debug = info = warning = warn = error = critical = exception = fatal = msg
 
 
+class _JsonLines:
+    """Writes each event as a JSON object, with its level, its time and the values in `bound`."""
+
+    def __init__(self, writer: LineWriter, bound: Mapping[str, object]) -> None:
+        self._writer: Final = writer
+        self._bound: Final = bound
+
+    def write(self, level: str, event: str, values: dict[str, Any]) -> None:
+        line = {**values, "event": event}
+        line |= {name: value for name, value in self._bound.items() if name not in line}
+        line |= {"level": level, "time": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%S.%fZ}"}
+        self._writer.msg(json.dumps(_with_traceback(line), default=repr))
+
+
 def set_up(settings: Settings, **bound: object) -> LineWriter:
     """Send all events to the output in the settings. Each event carries `bound` (node=1, role="broker"). For a node's
     own process.
 
     NodeFailure if the log cannot be opened. Returns the writer, which the process closes at exit.
     """
-    global _embedded
+    global _embedded, _json_lines
     _embedded = False
     levels.start(_NAMES[settings.str("barnabas.log.level")])
-    load_structlog()
-    import structlog
-
     path = settings.optional_str("barnabas.log.file")
     stream = sys.stderr if path is None else _open(path)
     writer = LineWriter(stream)
     if settings.str("barnabas.log.format") == "json":
-        renderers: Sequence[Any] = (structlog.processors.format_exc_info, structlog.processors.JSONRenderer())
+        _json_lines = _JsonLines(writer, bound)
     else:
-        console = structlog.dev.ConsoleRenderer(
-            colors=stream.isatty(), exception_formatter=structlog.dev.plain_traceback, pad_event_to=0
-        )
-        renderers = (console,)
+        _set_up_console(writer, bound, colors=stream.isatty())
+    return writer
+
+
+def _set_up_console(writer: LineWriter, bound: Mapping[str, object], *, colors: bool) -> None:
+    import structlog
+
+    plain = structlog.dev.plain_traceback
     structlog.configure(
         processors=[
             structlog.contextvars.merge_contextvars,
             structlog.processors.add_log_level,
             structlog.processors.TimeStamper(fmt="iso", utc=True, key="time"),
-            *renderers,
+            structlog.dev.ConsoleRenderer(colors=colors, exception_formatter=plain, pad_event_to=0),
         ],
         wrapper_class=structlog.make_filtering_bound_logger(logging.DEBUG),  # `levels` has already filtered
-        logger_factory=_Factory(writer),
+        logger_factory=lambda *_: writer,
         cache_logger_on_first_use=False,
     )
     structlog.contextvars.bind_contextvars(**bound)
-    return writer
-
-
-def load_structlog() -> None:
-    """Import structlog, for a node that runs in its own process.
-
-    A plain import would also load rich, for a traceback format that our logs never use. That costs 40 ms and 5 MB in
-    each process.
-    """
-    if "structlog" in sys.modules or "rich" in sys.modules:
-        return
-    sys.modules["rich"] = None  # type: ignore[assignment] # makes the import fail
-    try:
-        import structlog  # noqa: F401
-    finally:
-        del sys.modules["rich"]
 
 
 def set_up_embedded() -> None:
@@ -182,19 +191,9 @@ def _is_seen(level: int) -> bool:
 
 
 def _has_set_up_structlog() -> bool:
-    """Whether the program that embeds the node has configured structlog."""
+    """Whether structlog is configured: by `set_up`, or by the program that embeds the node."""
     structlog = sys.modules.get("structlog")
     return structlog is not None and structlog.is_configured()
-
-
-class _Factory:
-    """Gives every logger the same output."""
-
-    def __init__(self, output: object) -> None:
-        self._output = output
-
-    def __call__(self, *_: object) -> object:
-        return self._output
 
 
 def _open(path: str) -> TextIO:

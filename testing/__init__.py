@@ -2,26 +2,28 @@
 
 `kafka()` also lets a test inspect records and inject failures.
 
-Importing this package is cheap, because its dependencies are imported only when a cluster starts. It is the top layer:
-no other package imports it. The pytest plugin is `barnabas.testing.pytest_plugin`.
+pytest imports this package wherever Barnabas is installed, for the plugin `barnabas.testing.pytest_plugin`. So the
+functions import the nodes and the client only when they are called. It builds on `barnabas.local`, and does not import
+`barnabas.cli`. No other package imports it.
 """
 
 from __future__ import annotations
 
-import gc
 from collections.abc import Iterator, Mapping
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Unpack, overload
 
+from barnabas.local.errors import ClusterError, EmbeddedError
+from barnabas.local.secure.access import ClientAccess
+
 if TYPE_CHECKING:
     from barnabas.client.security import SecuritySettings
-    from barnabas.local.secure.access import ClientAccess
     from barnabas.testing.arguments import Topics
     from barnabas.testing.processes import Cluster
     from barnabas.testing.running import Kafka
 
-__all__ = ["cluster", "embedded", "kafka", "schema_registry"]
+__all__ = ["ClientAccess", "ClusterError", "EmbeddedError", "cluster", "embedded", "kafka", "schema_registry"]
 
 
 @overload
@@ -79,12 +81,9 @@ def embedded(
 def _embedded(
     directory: Path | str | None, port: int, overrides: dict[str, str], secure: bool
 ) -> Iterator[str | ClientAccess]:
-    with ExitStack() as stack:
-        with _no_collection():
-            from barnabas.local import in_thread
+    from barnabas.local import in_thread
 
-            nodes = in_thread.embedded(directory=directory, port=port, overrides=overrides, secure=secure)
-            running = stack.enter_context(nodes)
+    with in_thread.embedded(directory=directory, port=port, overrides=overrides, secure=secure) as running:
         yield running.access or running.bootstrap
 
 
@@ -139,11 +138,10 @@ def schema_registry(
     Raises:
         ClusterError: the registry did not start. The text says why.
     """
-    from barnabas.local.services import in_thread as registry
-    from barnabas.registry.settings import RegistrySettings
+    from barnabas.local.services.in_thread import service_in_thread
+    from barnabas.local.services.schema_registry import SchemaRegistry
 
-    settings = RegistrySettings(bootstrap, f"127.0.0.1:{port}", level=compatibility)
-    return registry.schema_registry(settings, security)
+    return service_in_thread(SchemaRegistry(port, compatibility), bootstrap, security)
 
 
 def cluster(
@@ -185,21 +183,3 @@ def cluster(
         secure=secure,
         ready_timeout=ready_timeout,
     )
-
-
-@contextmanager
-def _no_collection() -> Iterator[None]:
-    """Pause the garbage collector during start-up, when collections find little and take a tenth of the time.
-
-    Afterwards all new objects count as old. Otherwise the next collection would examine them all.
-    """
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if gc.get_freeze_count() == 0:
-            gc.freeze()
-            gc.unfreeze()
-        if was_enabled:
-            gc.enable()

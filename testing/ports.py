@@ -11,9 +11,10 @@ import atexit
 import contextlib
 import random
 import socket
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
-from barnabas.local.layout import CONTROLLER_OFFSET, HOST, HOST_OFFSET, HTTP_OFFSET, REGISTRY_OFFSET
+from barnabas.local.layout import CONTROLLER_OFFSET, HOST, HOST_OFFSET, HTTP_OFFSET, SERVICE_OFFSET
+from barnabas.local.services import SERVICES
 from barnabas.testing.errors import ClusterError
 
 # Below the ports that systems hand out to outgoing connections, so that none of ours is taken meanwhile.
@@ -25,19 +26,19 @@ _until_the_end = contextlib.ExitStack()
 atexit.register(_until_the_end.close)
 
 
-def free_base_port(brokers: int, controllers: int, *, schema_registry: bool = False) -> int:
+def free_base_port(brokers: int, controllers: int, *, services: Iterable[str] = ()) -> int:
     """A base port as `claimed` gives it, reserved until this process exits."""
-    return _until_the_end.enter_context(claimed(brokers, controllers, schema_registry=schema_registry))
+    return _until_the_end.enter_context(claimed(brokers, controllers, services=services))
 
 
 @contextlib.contextmanager
-def claimed(brokers: int, controllers: int, *, schema_registry: bool = False) -> Iterator[int]:
+def claimed(brokers: int, controllers: int, *, services: Iterable[str] = ()) -> Iterator[int]:
     """Reserve a base port from which every port that `barnabas dev` needs is free, until the block ends.
 
     Raises ClusterError if there is none.
     """
     offsets = [*range(brokers), *range(CONTROLLER_OFFSET, CONTROLLER_OFFSET + controllers)]
-    offsets += [REGISTRY_OFFSET] if schema_registry else []
+    offsets += [SERVICE_OFFSET - SERVICES[name].number for name in services]
     offsets += [offset + HTTP_OFFSET for offset in offsets]
     offsets += range(HOST_OFFSET, HOST_OFFSET + brokers)
     bases = range(PORTS.start, PORTS.stop, STEP)

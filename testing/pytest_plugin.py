@@ -7,44 +7,25 @@ These run once a session, and tests see each other's topics: `barnabas_embedded`
 (the same with TLS and a password) and `barnabas_cluster` (processes).
 
 This module is a `pytest11` entry point, so pytest imports it wherever Barnabas is installed. It therefore imports
-nothing else from Barnabas until a fixture is used.
+the nodes and the client only when a fixture is used.
 """
 
 from __future__ import annotations
 
 import os
-import sys
 import warnings
-from collections.abc import Generator, Iterable, Iterator, Sequence
+from collections.abc import Generator, Iterable, Iterator
 from functools import partial
-from importlib.machinery import PathFinder
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 if TYPE_CHECKING:
-    from importlib.machinery import ModuleSpec
-    from types import ModuleType
-
     from barnabas.local.secure.access import ClientAccess
     from barnabas.testing.processes import Cluster
     from barnabas.testing.running import Kafka
     from barnabas.testing.shared import SharedClusters
 
-
-class _CompiledBefore:
-    """Finds Barnabas's modules as Python does, and uses the bytecode from their installation.
-
-    pytest rewrites the assertions in every package that has a plugin. Without this finder, it would recompile each
-    module wherever it cannot cache the result, and the modules would run more slowly.
-    """
-
-    @staticmethod
-    def find_spec(fullname: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        return PathFinder.find_spec(fullname, path, target) if fullname.startswith("barnabas.") else None
-
-
-sys.meta_path.insert(0, _CompiledBefore)
 
 _ARGUMENTS = ("topics", "brokers", "secure", "settings", "kafka_version")
 _SESSION_FIXTURES = ("barnabas_embedded", "barnabas_secure", "barnabas_cluster")
@@ -54,6 +35,17 @@ _MARKER = (
     "barnabas(topics=None, brokers=1, secure=False, settings=None, kafka_version=None): the cluster that the fixture"
     " `barnabas` gives to this test"
 )
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
+    """Take Barnabas off the list of packages whose assertions pytest rewrites.
+
+    pytest lists every package that is installed together with a plugin. Recompiling a broker's modules adds 2 s to each
+    run in a fresh environment. pytest has no public way to unlist a package. If this private name changes, runs are
+    only slower.
+    """
+    getattr(early_config.pluginmanager.rewrite_hook, "_must_rewrite", set()).discard("barnabas")
 
 
 def pytest_configure(config: pytest.Config) -> None:

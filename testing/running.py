@@ -17,9 +17,11 @@ from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord
 from barnabas.local.leaders import move_coordinator, move_leader
 from barnabas.local.orders import OrderRefused
+from barnabas.local.services import SERVICES
+from barnabas.local.services.in_thread import service_in_thread
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.index import APIS
-from barnabas.testing import isolation, schema_registry
+from barnabas.testing import isolation
 from barnabas.testing.arguments import Topics, new_topic, new_topics, release_name
 from barnabas.testing.connections import POLL_SECONDS, Connections, wait_until
 from barnabas.testing.errors import ClusterError, NotRestored
@@ -61,8 +63,8 @@ class Kafka:
         """The processes, if there are any: they can be killed, stopped and paused."""
         self._own: Final = Connections(bootstrap, controls, access, cluster)
         self._settings: Final[Mapping[str, Any]] = {} if access is None else access.barnabas
-        self._registry: Final = ExitStack()
-        self._registry_url: str | None = None
+        self._services: Final = ExitStack()
+        self._service_urls: Final[dict[str, str]] = {}
         self._ahead = 0.0
         """The seconds by which the brokers' clocks were moved."""
         self._is_pretending = False
@@ -73,21 +75,27 @@ class Kafka:
     def close(self) -> None:
         """Close the connections of this object. The cluster keeps running."""
         try:
-            self._stop_registry()
+            self._stop_services()
         finally:
             self._own.close()
 
     @property
     def schema_registry(self) -> str:
         """The URL of a schema registry for this cluster. The registry starts on first use."""
-        if self._registry_url is None:
-            registry = schema_registry(self.bootstrap, **self._settings)
-            self._registry_url = self._registry.enter_context(registry)
-        return self._registry_url
+        return self.service("schema-registry")
 
-    def _stop_registry(self) -> None:
-        self._registry_url = None
-        self._registry.close()
+    def service(self, name: str) -> str:
+        """The URL of a service for this cluster, by its name in `barnabas dev --with`. It starts on first use."""
+        if name not in SERVICES:
+            raise ClusterError(f"there is no service {name!r}, only {', '.join(SERVICES)}")
+        if name not in self._service_urls:
+            running = service_in_thread(SERVICES[name], self.bootstrap, self._settings)
+            self._service_urls[name] = self._services.enter_context(running)
+        return self._service_urls[name]
+
+    def _stop_services(self) -> None:
+        self._service_urls.clear()
+        self._services.close()
 
     # Topics and records
 
@@ -190,7 +198,7 @@ class Kafka:
         This restarts stopped nodes, clears injected failures and sets the clock back. It also undoes changes to
         settings, quotas, ACLs, users and tokens. Raises NotRestored if something cannot be undone.
         """
-        self._stop_registry()
+        self._stop_services()
         if self.cluster is not None:
             for node in self.cluster.nodes:
                 if node.is_paused:

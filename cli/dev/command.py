@@ -21,6 +21,7 @@ from barnabas.local.layout import DEFAULT_NAME, SECURITY_FOLDER, Layout, LayoutE
 from barnabas.local.orders import OrderRefused, order
 from barnabas.local.probe import probe_statuses
 from barnabas.local.secure.protection import PASSWORD_FILE
+from barnabas.local.services import SERVICES
 
 if TYPE_CHECKING:
     from barnabas.client import Admin as AsyncAdmin
@@ -62,8 +63,12 @@ def dev(
         ),
     ] = None,
     schema_registry: Annotated[
-        bool, typer.Option("--schema-registry", help="Run a schema registry beside the cluster.")
+        bool, typer.Option("--schema-registry", help="The same as --with schema-registry.")
     ] = False,
+    services: Annotated[
+        list[str] | None,
+        typer.Option("--with", metavar="SERVICE", help=f"Run a service beside the cluster: {', '.join(SERVICES)}."),
+    ] = None,
     fresh: Annotated[bool, typer.Option("--fresh", help="Delete the cluster in the directory first.")] = False,
     detach: Annotated[
         bool, typer.Option("--detach", help="Return when the cluster is ready, and leave it running.")
@@ -72,8 +77,9 @@ def dev(
     """Start a cluster and stay in the foreground. Ctrl-C stops everything. The data stays in the directory."""
     if context.invoked_subcommand is not None:
         return
+    names = (*(services or ()), *(["schema-registry"] if schema_registry else ()))
     try:
-        shape = (controllers, brokers, base_port, tuple(override or ()), secure, host, schema_registry)
+        shape = (controllers, brokers, base_port, tuple(override or ()), secure, host, names)
         layout = Layout(directory.absolute(), *shape)
     except LayoutError as error:
         say(f"barnabas dev: {error}", err=True)

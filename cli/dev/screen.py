@@ -24,8 +24,8 @@ NUMBERS: Final = ("leads", "replicas", "under-\nreplicated", "requests", "port")
 FIELDS: Final = {
     "broker": ("state", "leaders", "partitions", "under_replicated", "requests"),
     "controller": ("state", "", "", "", ""),
-    "registry": ("", "", "", "", ""),
 }
+NO_FIELDS: Final = ("", "", "", "", "")
 
 
 class LiveScreen(Screen):
@@ -67,7 +67,7 @@ class LiveScreen(Screen):
 
 
 def _row(node: Node) -> list[str]:
-    said = [str(node.status.get(name, "")) for name in FIELDS[node.spec.role]]
+    said = [str(node.status.get(name, "")) for name in FIELDS.get(node.spec.role, NO_FIELDS)]
     return [node.name, node.state, *said, str(node.spec.port)]
 
 

@@ -14,9 +14,17 @@ from typing import Final
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.format import new_cluster_id
 from barnabas.local.secure.access import CLIENT_FILE, MECHANISM, ClientAccess
-from barnabas.local.secure.certificates import Authority, write_secret
+from barnabas.local.secure.certificates import Authority
 from barnabas.local.secure.files import new_password
-from barnabas.local.secure.protection import AUTHORITY_FILE, BROKERS, CLIENTS, CONTROLLERS, NODE_FILE, protection
+from barnabas.local.secure.protection import (
+    AUTHORITY_FILE,
+    BROKERS,
+    CLIENTS,
+    CONTROLLERS,
+    NODE_FILE,
+    protection,
+    write_secret,
+)
 from barnabas.metadata.users import LEAST_ITERATIONS, SALT_BYTES
 from barnabas.net.addresses import host_port_text, parse_host_port
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from barnabas.local.errors import CertificateError
-from barnabas.local.secure.protection import AUTHORITY_FILE, NODES
+from barnabas.local.secure.protection import AUTHORITY_FILE, NODES, write_secret
 
 try:
     from cryptography import x509
@@ -101,15 +101,6 @@ class Authority:
             .sign(self._key, hashes.SHA256())
         )
         return (_key_pem(key) + certificate.public_bytes(serialization.Encoding.PEM)).decode()
-
-
-def write_secret(path: Path, content: bytes | str) -> None:
-    """Write a file atomically, readable only by its owner."""
-    scratch = path.with_name(f"{path.name}.new")
-    scratch.unlink(missing_ok=True)
-    scratch.touch(mode=0o600, exist_ok=False)
-    scratch.write_bytes(content.encode() if isinstance(content, str) else content)
-    scratch.replace(path)
 
 
 def _builder(

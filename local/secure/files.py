@@ -11,8 +11,15 @@ from pathlib import Path
 from typing import Final
 
 from barnabas.local.secure.access import CLIENT_FILE, ClientAccess
-from barnabas.local.secure.certificates import Authority, write_secret
-from barnabas.local.secure.protection import AUTHORITY_FILE, FIRST_USER, NODE_FILE, PASSWORD_FILE, local_protection
+from barnabas.local.secure.certificates import Authority
+from barnabas.local.secure.protection import (
+    AUTHORITY_FILE,
+    FIRST_USER,
+    NODE_FILE,
+    PASSWORD_FILE,
+    local_protection,
+    write_secret,
+)
 from barnabas.metadata.records import MetadataRecord
 from barnabas.metadata.users import LEAST_ITERATIONS, SALT_BYTES, SCRAM_MECHANISMS, credential_of, salted
 

@@ -53,3 +53,12 @@ def protection(directory: Path, role: str, user: str) -> dict[str, str]:
             "sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512",
         }
     return settings
+
+
+def write_secret(path: Path, content: bytes | str) -> None:
+    """Write a file atomically, readable only by its owner."""
+    scratch = path.with_name(f"{path.name}.new")
+    scratch.unlink(missing_ok=True)
+    scratch.touch(mode=0o600, exist_ok=False)
+    scratch.write_bytes(content.encode() if isinstance(content, str) else content)
+    scratch.replace(path)

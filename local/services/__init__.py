@@ -1,1 +1,15 @@
-"""The services that run beside a local cluster, one file each."""
+"""The services that run beside a local cluster, one file each.
+
+To add one, subclass `Service` as `schema_registry` does, and list it here. `barnabas dev --with NAME` then runs it as a
+process, and the fixtures run it in a thread, as `barnabas.service(NAME)`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from barnabas.local.services.schema_registry import SchemaRegistry
+from barnabas.local.services.service import Service
+
+SERVICES: Final[Mapping[str, Service]] = {service.name: service for service in (SchemaRegistry(),)}

@@ -1,20 +1,17 @@
-"""A schema registry for tests, in a thread of this process."""
+"""A service for tests, in a thread of this process."""
 
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import Final
+from functools import partial
+from typing import Any, Final
 
 import trio
 
-from barnabas.client.cluster import Cluster
-from barnabas.client.security import SecuritySettings
 from barnabas.local.errors import ClusterError
-from barnabas.net.transport import TcpNetwork
-from barnabas.registry.process import run_registry
-from barnabas.registry.settings import RegistrySettings
+from barnabas.local.services.service import Service
 from barnabas.server.failure import cause_of
 from barnabas.server.logging import set_up_embedded
 from barnabas.server.requests.injected_failures import FIXTURE_CLIENT_ID
@@ -25,10 +22,10 @@ _STOP_SECONDS: Final = 60.0
 
 
 class _Thread:
-    """The registry, and the state that it reports to the thread that started it."""
+    """The service, and the state that it reports to the thread that started it."""
 
-    def __init__(self, settings: RegistrySettings, security: SecuritySettings) -> None:
-        self._settings, self._security = settings, security
+    def __init__(self, service: Service, bootstrap: str, security: Mapping[str, Any]) -> None:
+        self._serve: Final = partial(service.serve, bootstrap, {"client_id": FIXTURE_CLIENT_ID, **security})
         self.started: Final = threading.Event()
         self.url = ""
         self.error: BaseException | None = None
@@ -45,7 +42,7 @@ class _Thread:
             self.started.set()
 
     def stop(self) -> None:
-        """Ask the registry to stop. Called from the other thread."""
+        """Ask the service to stop. Called from the other thread."""
         if self._token is not None:
             with suppress(trio.RunFinishedError):
                 self._token.run_sync_soon(self._scope.cancel)
@@ -53,25 +50,24 @@ class _Thread:
     async def _main(self) -> None:
         self._token = trio.lowlevel.current_trio_token()
         with self._scope:
-            cluster = Cluster(self._settings.bootstrap, client_id=FIXTURE_CLIENT_ID, **self._security)
-            async with cluster, trio.open_nursery() as nursery:
-                self.url = await nursery.start(run_registry, self._settings, cluster, TcpNetwork())
+            async with trio.open_nursery() as nursery:
+                self.url = await nursery.start(self._serve)
                 self.started.set()
 
 
 @contextmanager
-def schema_registry(settings: RegistrySettings, security: SecuritySettings) -> Iterator[str]:
-    """See `barnabas.testing.schema_registry`."""
+def service_in_thread(service: Service, bootstrap: str, security: Mapping[str, Any]) -> Iterator[str]:
+    """Run the service for this cluster during the `with` block, which gets its URL. Raises ClusterError."""
     set_up_embedded()
-    registry = _Thread(settings, security)
-    thread = threading.Thread(target=registry.run, name="barnabas-registry", daemon=True)
+    running, name = _Thread(service, bootstrap, security), service.name.replace("-", " ")
+    thread = threading.Thread(target=running.run, name=f"barnabas-{service.role}", daemon=True)
     thread.start()
     try:
-        if not registry.started.wait(_START_SECONDS) or not registry.url:
-            raise ClusterError(f"the schema registry did not start: {registry.error or 'it hangs'}") from registry.error
-        yield registry.url
+        if not running.started.wait(_START_SECONDS) or not running.url:
+            raise ClusterError(f"the {name} did not start: {running.error or 'it hangs'}") from running.error
+        yield running.url
     finally:
-        registry.stop()
+        running.stop()
         thread.join(_STOP_SECONDS)
-    if registry.error is not None:
-        raise ClusterError(f"the schema registry died: {registry.error}") from registry.error
+    if running.error is not None:
+        raise ClusterError(f"the {name} died: {running.error}") from running.error

@@ -1,51 +1,61 @@
-"""The settings of the schema registry beside a development cluster."""
+"""The schema registry beside a local cluster."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
-from barnabas.local.layout import HOST, Layout, write_whole
-from barnabas.local.secure.protection import NODE_FILE
+from barnabas.local.secure.access import CLIENT_FILE
+from barnabas.local.secure.protection import AUTHORITY_FILE, NODE_FILE, write_secret
+from barnabas.local.services.service import Program, Service, Site
 
 if TYPE_CHECKING:
-    from barnabas.local.secure.access import ClientAccess
-
-_USERS_FILE: Final = "registry.users"
+    import trio
 
 
-def write_registry_files(layout: Layout, access: ClientAccess | None) -> list[str]:
-    """Write the registry's settings at each start. Returns the lines that give clients its address.
+class SchemaRegistry(Service):
+    """`port` and `compatibility` apply to `serve`."""
 
-    `access` has the settings for clients of a secure cluster.
-    """
-    registry = layout.registry
-    everywhere = f"0.0.0.0:{registry.port}"
-    settings = {
-        "listeners": f"http://{registry.listener if layout.host is None else everywhere}",
-        "kafkastore.bootstrap.servers": layout.bootstrap,
-        "http.listener": registry.http,
-    }
-    if access is not None:
-        settings |= _protection(layout, access)
-    registry.directory.mkdir(mode=0o700, exist_ok=True)
-    lines = [f"# {registry.name} of the development cluster; written at each start of `barnabas dev`"]
-    lines += [f"{name}={value}" for name, value in settings.items()]
-    write_whole(registry.config_file, "\n".join(lines) + "\n")
-    registry.config_file.chmod(0o600)  # in a secure cluster, the settings contain a password
-    elsewhere = f"from elsewhere: schema.registry.url=http://{layout.host}:{registry.port}"
-    return [f"schema.registry.url={layout.registry_url}", *([] if layout.host is None else [elsewhere])]
+    name = "schema-registry"
+    role = "registry"
+    number = 1
+    url_setting = "schema.registry.url"
 
+    def __init__(self, port: int = 0, compatibility: str = "BACKWARD") -> None:
+        self._port, self._compatibility = port, compatibility
 
-def _protection(layout: Layout, access: ClientAccess) -> dict[str, str]:
-    """Encrypt client connections, and give the first user access."""
-    from barnabas.local.secure.certificates import write_secret
+    def settings(self, site: Site) -> dict[str, str]:
+        settings = {"listeners": site.listener, "kafkastore.bootstrap.servers": site.bootstrap}
+        if site.access is None:
+            return settings
+        users = site.security_directory / "registry.users"
+        write_secret(users, f"{site.access.username}: {site.access.password}\n")
+        return settings | {
+            "ssl.keystore.type": "PEM",
+            "ssl.keystore.location": str(site.security_directory / NODE_FILE),
+            "barnabas.http.users.file": str(users),
+            **site.access.store_settings(),
+        }
 
-    users = layout.security_directory / _USERS_FILE
-    write_secret(users, f"{access.username}: {access.password}\n")
-    return {
-        "listeners": f"https://{HOST}:{layout.registry.port}",
-        "ssl.keystore.type": "PEM",
-        "ssl.keystore.location": str(layout.security_directory / NODE_FILE),
-        "barnabas.http.users.file": str(users),
-        **access.store_settings(),
-    }
+    def broker_settings(self, url: str, security_directory: Path | None) -> dict[str, str]:
+        """Brokers ask the registry about the records of topics with `confluent.value.schema.validation`."""
+        settings = {"confluent.schema.registry.url": url}
+        if security_directory is None:
+            return settings
+        return settings | {
+            "confluent.ssl.truststore.location": str(security_directory / AUTHORITY_FILE),
+            "confluent.basic.auth.user.info": f"${{file:{security_directory / CLIENT_FILE}:basic.auth.user.info}}",
+            "config.providers": "file",
+            "config.providers.file.class": "org.apache.kafka.common.config.provider.FileConfigProvider",
+        }
+
+    def program(self) -> Program:
+        from barnabas.registry.program import run
+
+        return run
+
+    async def serve(self, bootstrap: str, client: Mapping[str, Any], *, task_status: trio.TaskStatus[str]) -> None:
+        from barnabas.registry.program import serve_locally
+
+        await serve_locally(bootstrap, client, self._port, self._compatibility, task_status)

@@ -42,7 +42,7 @@ def dev(directory: Path, *arguments: str, code: int = 0) -> str:
 
 
 def test_a_cluster_runs_on_until_it_is_stopped(tmp_path: Path) -> None:
-    port = free_base_port(1, 1, schema_registry=True)
+    port = free_base_port(1, 1, services=["schema-registry"])
     shape = ("--detach", "--controllers", "1", "--brokers", "1", "--host", "localhost", "--base-port")
     said = dev(tmp_path, "--schema-registry", *shape, str(port))
     assert f"localhost:{port + 50}" in said

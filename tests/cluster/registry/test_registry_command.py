@@ -68,7 +68,7 @@ def test_mistakes_in_the_settings_are_told(tmp_path: Path) -> None:
 
 
 def test_a_secure_development_cluster_has_a_secure_registry(tmp_path: Path) -> None:
-    port = free_base_port(1, 1, schema_registry=True)
+    port = free_base_port(1, 1, services=["schema-registry"])
     with Dev(tmp_path / ".barnabas", "--secure", "--schema-registry", base_port=port) as dev:
         assert dev.output.wait_for("schema.registry.url") == f"schema.registry.url=https://127.0.0.1:{port + 199}"
         properties, _ = read_properties(tmp_path / ".barnabas" / "secure" / "client.properties")

@@ -13,8 +13,7 @@ import pytest
 from confluent_kafka import Producer as ConfluentProducer
 
 from barnabas.client import Admin, Consumer, Producer
-from barnabas.local.in_thread import EmbeddedError
-from barnabas.testing import embedded
+from barnabas.testing import EmbeddedError, embedded
 from tests.support.workloads.producer import SETTLE_SECONDS, create_topic, read_all
 
 

@@ -55,6 +55,10 @@ def python(*arguments: str, cwd: Path | None = None) -> subprocess.CompletedProc
 def test_a_run_that_does_not_use_it_imports_next_to_nothing() -> None:
     assert json.loads(python("-c", NEW_MODULES).stdout) == [
         "barnabas",
+        "barnabas.local",
+        "barnabas.local.errors",
+        "barnabas.local.secure",
+        "barnabas.local.secure.access",
         "barnabas.testing",
         "barnabas.testing.pytest_plugin",
     ]
@@ -70,6 +74,12 @@ def test_its_fixtures(tmp_path: Path) -> None:
     done = python("-m", "pytest", "-q", "-W", "error", "-p", "no:cacheprovider", cwd=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "3 passed" in done.stdout
+
+
+def test_it_installs_no_import_hook() -> None:
+    script = "import sys, pytest; was = [*sys.meta_path]\n"
+    script += "import barnabas.testing.pytest_plugin; print(sys.meta_path == was)"
+    assert python("-c", script).stdout == "True\n"
 
 
 def test_modules_of_the_product_run_as_they_were_installed() -> None:

@@ -22,6 +22,7 @@ from barnabas.server.settings.settings import Settings
 def restore(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     structlog.reset_defaults()
     monkeypatch.setattr(logging, "_embedded", False)
+    monkeypatch.setattr(logging, "_json_lines", None)
     yield
     structlog.reset_defaults()
     structlog.contextvars.clear_contextvars()
@@ -59,6 +60,15 @@ def test_json_lines(tmp_path: Path) -> None:
     }
     assert second["level"] == "error"
     assert "ValueError: bug" in second["exception"]
+
+
+def test_json_lines_take_any_value_and_an_error_that_is_not_being_handled(tmp_path: Path) -> None:
+    path = tmp_path / "node.log"
+    writer = set_up(path)
+    logging.get_logger("x").critical("crashed", exc_info=KeyError("k"), key=b"\xff", node=7)
+    writer.close()
+    line = json.loads(path.read_text())
+    assert (line["key"], line["node"], line["exception"]) == (r"b'\xff'", 7, "KeyError: 'k'")
 
 
 def test_lines_for_people(tmp_path: Path) -> None:
@@ -113,7 +123,8 @@ def test_embedded_leaves_a_configured_structlog_alone() -> None:
     [
         ("logging.set_up_embedded(); log.info('x')", "False False"),
         ("logging.set_up_embedded(); log.error('x')", "False False"),
-        ("logging.set_up(Settings.of({})); log.info('x')", "True False"),
+        ("logging.set_up(Settings.of({})); log.info('x')", "False False"),
+        ("logging.set_up(Settings.of({'barnabas.log.format': 'console'})); log.info('x')", "True True"),
     ],
 )
 def test_imports_no_more_than_an_event_needs(said: str, imported: str) -> None:

@@ -1,0 +1,70 @@
+"""What `barnabas dev` and the fixtures need to know about a service."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol
+
+from barnabas.local.secure.access import ClientAccess
+
+if TYPE_CHECKING:
+    import trio
+
+
+@dataclass(frozen=True, slots=True)
+class Site:
+    """Where a service of `barnabas dev` runs."""
+
+    listener: str
+    """The URL to listen on. It begins with https if the cluster is secure."""
+    bootstrap: str
+    urls: Mapping[str, str]
+    """The URLs of all services in this run, by name."""
+    security_directory: Path
+    access: ClientAccess | None
+    """The settings for clients, if the cluster is secure."""
+
+
+class Program(Protocol):
+    """Runs a service until a signal stops it, and returns the exit code. For `channel`, see `server.supervised`."""
+
+    def __call__(self, config: Path, overrides: tuple[str, ...], *, channel: int) -> int: ...
+
+
+class Service(ABC):
+    """A service that stands on Kafka's protocol, and serves HTTP. It starts once the cluster is ready.
+
+    Every start of a cluster imports the subclasses. They import the service's own package inside their methods, because
+    it may need an extra.
+    """
+
+    name: ClassVar[str]
+    """As in `barnabas dev --with schema-registry`."""
+    role: ClassVar[str]
+    """Names the process and its files, as in `registry-201/registry.properties`."""
+    number: ClassVar[int]
+    """1 for the first service, and so on. It decides the id and the ports, so it never changes."""
+    url_setting: ClassVar[str]
+    """The name under which `barnabas dev` prints the URL, and keeps it in `cluster.json`."""
+
+    @abstractmethod
+    def settings(self, site: Site) -> dict[str, str]:
+        """The content of the service's properties file. `barnabas dev` adds `http.listener`, for its status."""
+
+    def broker_settings(self, url: str, security_directory: Path | None) -> dict[str, str]:
+        """The settings with which brokers use the service. Only a secure cluster has the directory."""
+        return {}
+
+    @abstractmethod
+    def program(self) -> Program:
+        """Import the service, and return the main function of its process."""
+
+    @abstractmethod
+    async def serve(self, bootstrap: str, client: Mapping[str, Any], *, task_status: trio.TaskStatus[str]) -> None:
+        """Run the service for a test, on a free port, until it is cancelled. `task_status` gets its URL.
+
+        `client` has the arguments for its clients: an id that injected failures spare, and the security settings.
+        """
