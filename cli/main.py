@@ -6,13 +6,7 @@ client that other commands use.
 
 from __future__ import annotations
 
-from barnabas.cli import plain_node  # noqa: F401
-from barnabas.local import early_signals
-
-# isort: split
-
 import importlib
-import sys
 from collections.abc import Mapping, Sequence
 from functools import cache
 from pathlib import Path
@@ -22,6 +16,7 @@ import typer
 from typer.main import get_command
 
 import barnabas
+from barnabas.cli import without_typer
 from barnabas.cli.arguments.aliases import NOUNS as PLURALS
 from barnabas.cli.arguments.aliases import Group
 from barnabas.cli.broker.start import Config, Overrides
@@ -184,17 +179,13 @@ def server(config: OptionalConfig = None, override: Overrides = None) -> None:
     Its settings name its roles (process.roles). They may also come from environment variables, as in the official image
     of Apache Kafka: KAFKA_NODE_ID is node.id.
     """
-    from barnabas.cli import lean
-
-    lean.become(lean.node_command(None, config, override or []))
+    without_typer.exec_program(without_typer.node_command(None, config, override or []))
 
 
 @app.command()
 def controller(config: Config, override: Overrides = None) -> None:
     """Run a controller in the foreground, until SIGTERM or Ctrl-C."""
-    from barnabas.cli import lean
-
-    lean.become(lean.node_command("controller", config, override or []))
+    without_typer.exec_program(without_typer.node_command("controller", config, override or []))
 
 
 @app.command()
@@ -203,9 +194,7 @@ def registry(config: RegistryConfig, override: Overrides = None) -> None:
 
     It speaks the REST API of Confluent's registry, and keeps the schemas in a topic of any Kafka cluster.
     """
-    from barnabas.cli import lean
-
-    lean.become(lean.registry_command(config, override or []))
+    without_typer.exec_program(without_typer.registry_command(config, override or []))
 
 
 @cache
@@ -216,6 +205,4 @@ def _command() -> Any:
 
 def main(arguments: Sequence[str] | None = None) -> NoReturn:
     """Run a command (default: the process's arguments) and exit with 0 (done), 1 (failed) or 2 (wrong usage)."""
-    if arguments is None and not early_signals.starts_node(sys.argv[1:]):
-        early_signals.leave_interrupts()
     run_to_end("barnabas", lambda: _command()(arguments, prog_name="barnabas"))

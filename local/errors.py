@@ -11,5 +11,13 @@ class EmbeddedError(Exception):
     """The nodes did not start, did not stop, or died. The text or the cause says why."""
 
 
+class LayoutError(Exception):
+    """The directory or the options do not describe a cluster that can run; the text says what to do."""
+
+
+class NodeDidNotStart(Exception):
+    """A node exited before the cluster was ready. The text names the node and the reason."""
+
+
 class CertificateError(Exception):
     """Certificates cannot be made. The message says why, and what to do."""

@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from barnabas.local.errors import LayoutError
 from barnabas.local.secure.access import ClientAccess
 from barnabas.local.secure.protection import client_listeners, local_protection
 from barnabas.local.services import SERVICES
@@ -30,10 +31,6 @@ HTTP_OFFSET = 200
 HOST_OFFSET = 50
 SERVICE_OFFSET = 200
 MAX_NODES = 100
-
-
-class LayoutError(Exception):
-    """The directory or the options do not describe a cluster that can run; the text says what to do."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -63,14 +63,12 @@ def run_node(
 
 
 def preload() -> None:
-    """Import everything that a node needs, once before the nodes are forked. The garbage collector ignores it from then
-    on.
-    """
+    """Import everything that a node needs, once before the nodes are forked."""
     for name in LATE_IMPORTS:
         importlib.import_module(name)
     for message, version in FIRST_MESSAGES:
         codec.prepare(message, version)
-    gc.freeze()
+    gc.freeze()  # a collection writes to the objects that it examines, so each node would copy their pages
 
 
 def _only_role(settings: Settings) -> Role:
@@ -107,7 +105,6 @@ async def _main(
     when_ready: Callable[[], None] | None,
     process: NodeProcess,
 ) -> None:
-    gc.enable()
     process.may_end_at_once = lambda: True
     node: Handle | None = None
     async with trio.open_nursery() as companions:

@@ -15,7 +15,8 @@ from collections.abc import Iterator
 from typing import IO
 
 from barnabas.local import control
-from barnabas.local.layout import Layout, LayoutError
+from barnabas.local.errors import LayoutError
+from barnabas.local.layout import Layout
 
 PATIENCE_SECONDS = 30.0
 """Nodes whose supervisor was killed stop by themselves, within `barnabas.shutdown.timeout.ms`."""

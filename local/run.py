@@ -11,12 +11,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
 from barnabas.local.delay import Delay
-from barnabas.local.layout import DEFAULT_NAME, HOST, Layout, LayoutError, NodeSpec, write_whole
+from barnabas.local.errors import LayoutError, NodeDidNotStart
+from barnabas.local.layout import DEFAULT_NAME, HOST, Layout, NodeSpec, write_whole
 from barnabas.local.node import preload, run_node
 from barnabas.local.screen import Screen
 from barnabas.local.services import SERVICES
 from barnabas.local.services.schema_registry import SchemaRegistry
-from barnabas.local.supervisor import NodeDidNotStart, Supervisor
+from barnabas.local.supervisor import Supervisor
 from barnabas.metadata.records import MetadataRecord
 from barnabas.net.descriptors import raise_limit
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet

@@ -19,6 +19,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from barnabas.local import control
+from barnabas.local.errors import NodeDidNotStart
 from barnabas.local.layout import Layout
 from barnabas.local.ownership import hold
 from barnabas.local.probe import probe_statuses
@@ -35,10 +36,6 @@ FILE_RETRY_SECONDS = 1.0
 FULL_BYTES = 1 << 20
 _STANDARD_INPUT = 0
 TAKEN = os.strerror(errno.EADDRINUSE)
-
-
-class NodeDidNotStart(Exception):
-    """A node exited before the cluster was ready. The text names the node and the reason."""
 
 
 class Supervisor:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import os
 from collections.abc import Mapping, Sequence
 from functools import partial
@@ -106,7 +105,6 @@ async def _main(
     channel: int | None,
     process: NodeProcess,
 ) -> None:
-    gc.enable()
     if tls is not None:
         tls.log_warnings()
     missing = ["the schemas"]

@@ -1,10 +1,11 @@
-"""A cluster of processes for tests: `barnabas dev` as a child, and handles to act on its nodes."""
+"""A cluster of processes for tests: the supervisor of `barnabas dev` as a child, and handles to act on its nodes."""
 
 from __future__ import annotations
 
 import contextlib
 import json
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -13,7 +14,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from barnabas.cli.lean import dev_command
 from barnabas.local import control
 from barnabas.local.layout import Layout
 from barnabas.local.probe import probe_ready, probe_status, probe_statuses
@@ -222,9 +222,15 @@ def _access(layout: Layout) -> ClientAccess:
     return access_in(layout.security_directory, layout.bootstrap)
 
 
+def command_line(layout: Layout, owner: str) -> list[str]:
+    """The program that runs the cluster. For `owner`, see `barnabas.local.run`."""
+    # -P: do not import modules from the current directory.
+    return [sys.executable, "-P", "-m", "barnabas.local", layout.to_json(), owner]
+
+
 def _spawn(layout: Layout, owner: str) -> subprocess.Popen[str]:
     return subprocess.Popen(
-        dev_command(layout, restart=False, owner=owner),
+        command_line(layout, owner),
         stdin=subprocess.PIPE,  # closes when this process exits, even if it is killed
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from barnabas.cli.lean import registry_command
+from barnabas.cli.without_typer import registry_command
 from barnabas.client import blocking
 from barnabas.registry.records import Record, Schema, SchemaVersion, encode
 from barnabas.registry.subjects import DEFAULT_CONTEXT, Subject

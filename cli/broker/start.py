@@ -13,6 +13,7 @@ from typing import Annotated, Any, Final
 import typer
 from typer.main import get_command
 
+from barnabas.cli import without_typer
 from barnabas.cli.arguments.aliases import Group, command_first
 
 COMMANDS: Final = ("drain", "add")
@@ -69,6 +70,4 @@ def broker(context: typer.Context, config: Config, override: Overrides = None) -
     """
     if context.invoked_subcommand is not None:
         return
-    from barnabas.cli import lean
-
-    lean.become(lean.node_command("broker", config, override or []))
+    without_typer.exec_program(without_typer.node_command("broker", config, override or []))

@@ -1,1 +1,1 @@
-"""`barnabas dev`: its options, its live table, and `--detach`. `barnabas.local` runs the cluster."""
+"""`barnabas dev` and its verbs. `barnabas.local` runs the cluster."""

@@ -10,14 +10,15 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
-from barnabas.cli import lean
+from barnabas.cli import without_typer
 from barnabas.cli.arguments.aliases import Verb
 from barnabas.cli.dev.background import run_on
 from barnabas.cli.terminal.wrapping import say
 from barnabas.local import control
 from barnabas.local.control import cluster_of, nodes_of
 from barnabas.local.discovery import other_directories
-from barnabas.local.layout import DEFAULT_NAME, SECURITY_FOLDER, Layout, LayoutError
+from barnabas.local.errors import LayoutError
+from barnabas.local.layout import DEFAULT_NAME, SECURITY_FOLDER, Layout
 from barnabas.local.orders import OrderRefused, order
 from barnabas.local.probe import probe_statuses
 from barnabas.local.secure.protection import PASSWORD_FILE
@@ -84,13 +85,13 @@ def dev(
     except LayoutError as error:
         say(f"barnabas dev: {error}", err=True)
         raise typer.Exit(1) from None
-    command = lean.dev_command(layout, restart=restart, fresh=fresh)
+    command = without_typer.dev_command(layout, restart=restart, fresh=fresh)
     if detach:
         from barnabas.local.run import make_directory
 
         make_directory(layout.directory)
         raise typer.Exit(run_on(command, layout.directory / "dev.log"))
-    lean.become(command)
+    without_typer.exec_program(command)
 
 
 def _command(action: str, what: str) -> None:

@@ -7,7 +7,6 @@ from collections.abc import Generator, Iterator
 
 import pytest
 
-from barnabas.cli.lean import dev_command
 from barnabas.local.layout import Layout
 from barnabas.testing import cluster, processes
 from barnabas.testing.processes import Cluster
@@ -30,7 +29,7 @@ def _quick_starts() -> Iterator[None]:
     """Clusters begin with a process that has imported everything. The manual's recipes run without that."""
 
     def spawn(layout: Layout, owner: str) -> Process:
-        command = dev_command(layout, restart=False, owner=owner)
+        command = processes.command_line(layout, owner)
         return Process(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
     with pytest.MonkeyPatch.context() as patch:

@@ -1,4 +1,4 @@
-"""A signal that comes while a node starts ends it at once and cleanly, whatever it is doing, also as process 1."""
+"""A signal that comes while a node starts ends it at once and cprogramly, whatever it is doing, also as process 1."""
 
 from __future__ import annotations
 
@@ -51,8 +51,8 @@ def test_in_the_first_moment(layout: Layout, role: str, number: signal.Signals) 
 def test_while_another_program_takes_the_commands_place(layout: Layout) -> None:
     """The second half of what `barnabas broker` does."""
     config = str(layout.of("broker")[0].config_file)
-    lean = [sys.executable, "-P", "-m", "barnabas.cli.lean", "node", f'["broker", "{config}", []]']
-    done = run_with_waiting_signal(signal.SIGTERM, lean)
+    program = [sys.executable, "-P", "-m", "barnabas.cli.without_typer", "node", f'["broker", "{config}", []]']
+    done = run_with_waiting_signal(signal.SIGTERM, program)
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.lean import registry_command
+from barnabas.cli.without_typer import registry_command
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import Schema
 from barnabas.testing.ports import free_base_port

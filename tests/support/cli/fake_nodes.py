@@ -13,8 +13,9 @@ import sys
 from pathlib import Path
 
 from barnabas.local import supervisor as module
+from barnabas.local.errors import NodeDidNotStart
 from barnabas.local.layout import Layout, NodeSpec
-from barnabas.local.supervisor import NodeDidNotStart, Supervisor
+from barnabas.local.supervisor import Supervisor
 
 
 def behave(behaviour: str, spec: NodeSpec, channel: int) -> int:

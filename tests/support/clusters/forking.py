@@ -23,7 +23,6 @@ the arguments of Python follow. The answers are the process id, and in the end t
 NUMBER: Final = struct.Struct("!i")
 _NODE_PACKAGES: Final = ("barnabas.broker", "barnabas.controller", "barnabas.replicated")
 _NEWEST_VERSIONS: Final = 3
-_FILES: Final = {"barnabas.cli": "__main__.py", "barnabas.cli.lean": "lean.py"}
 
 
 class _Becomes(BaseException):
@@ -31,7 +30,6 @@ class _Becomes(BaseException):
 
 
 def main() -> None:
-    gc.disable()  # imports make no garbage; nodes have their collector again
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     is_previous = importlib.util.find_spec("barnabas.local") is None
     cluster, node = ("cli.dev.run", "cli.node") if is_previous else ("local.run", "local.node")
@@ -123,10 +121,27 @@ def _fork(*descriptors: int) -> list[str]:
 
 def _run(module: str, *arguments: str) -> None:
     """What `python -m MODULE ARGUMENTS` does, once it has imported everything."""
-    lean: Any = importlib.import_module("barnabas.cli.lean")
-    sys.argv = [str(Path(lean.__file__).with_name(_FILES[module])), *arguments]
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    if hasattr(lean, "early_signals"):  # not in the previous release
+    if importlib.util.find_spec("barnabas.local") is None:
+        _run_previous_release(module, *arguments)
+    without_typer: Any = importlib.import_module("barnabas.cli.without_typer")
+    without_typer.exec_program = _become
+    sys.argv = [module, *arguments]
+    if module == "barnabas.cli":
+        importlib.import_module("barnabas.cli.__main__").main()
+    if module == "barnabas.local":
+        sys.exit(importlib.import_module("barnabas.local.__main__").main(arguments))
+    without_typer.main(arguments)
+
+
+def _run_previous_release(module: str, *arguments: str) -> None:
+    """There, `cli.lean` does the work of `cli.without_typer`, and importing `early_signals` installs the handlers."""
+    lean: Any = importlib.import_module("barnabas.cli.lean")
+    sys.argv = [
+        str(Path(lean.__file__).with_name("__main__.py" if module == "barnabas.cli" else "lean.py")),
+        *arguments,
+    ]
+    if hasattr(lean, "early_signals"):  # not in 58406ff
         importlib.reload(lean.early_signals)
     if module == "barnabas.cli.lean":
         sys.exit(lean.main(arguments))

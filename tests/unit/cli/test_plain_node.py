@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import json
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-from barnabas.cli.plain_node import plain_node
+from barnabas.cli.arguments.plain_node import plain_node
 
 
 @pytest.mark.parametrize(
@@ -24,9 +23,7 @@ from barnabas.cli.plain_node import plain_node
     ],
 )
 def test_plain_command_lines(arguments: list[str], node: list[object]) -> None:
-    command = plain_node(arguments)
-    assert command is not None
-    assert (command[-2], json.loads(command[-1])) == ("node", node)
+    assert plain_node(arguments) == tuple(node)
 
 
 @pytest.mark.parametrize(
@@ -57,5 +54,15 @@ def test_a_plain_node_starts_without_typer(tmp_path: Path) -> None:
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 2
     assert "no.such.setting" in done.stderr
-    assert "barnabas.cli.lean" in done.stderr
+    assert "barnabas.local.node" in done.stderr
     assert "typer" not in done.stderr
+
+
+def test_importing_the_command_starts_nothing_and_leaves_signals_alone(tmp_path: Path) -> None:
+    program = tmp_path / "barnabas"
+    program.write_text(
+        "import signal, barnabas.cli.__main__, barnabas.cli.main\n"
+        "print(signal.getsignal(signal.SIGTERM) is signal.SIG_DFL)"
+    )
+    done = subprocess.run([sys.executable, "-P", program, "broker", "--config", "none"], capture_output=True, text=True)
+    assert (done.stdout, done.stderr) == ("True\n", "")

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.local.layout import Layout, LayoutError
+from barnabas.local.errors import LayoutError
+from barnabas.local.layout import Layout
 from barnabas.local.run import prepare, run
 
 

@@ -1,0 +1,100 @@
+"""Runs `barnabas dev`, a node or a registry in a process that has not imported typer.
+
+typer loads pydantic to parse a command line. Together they would keep 13 MB for as long as a node runs, a third of the
+node's own memory. So these commands parse their arguments, and then call `exec_program` to run this module instead. The
+process keeps its id and its descriptors.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Final, NoReturn
+
+from barnabas.cli.ending import run_to_end
+from barnabas.cli.failures import EXIT_FAILED
+from barnabas.cli.terminal.wrapping import say
+from barnabas.local import early_signals
+from barnabas.local.errors import LayoutError, NodeDidNotStart
+
+if TYPE_CHECKING:
+    from barnabas.local.layout import Layout
+    from barnabas.server.settings.roles import Role
+
+
+def dev_command(layout: Layout, *, restart: bool, fresh: bool) -> list[str]:
+    """The command line that runs `barnabas dev`."""
+    return _command("dev", [layout.to_json(), restart, fresh])
+
+
+def node_command(role: Role | None, config: Path | None, overrides: Sequence[str]) -> list[str]:
+    """The command line that runs a node. Without a role, the settings decide."""
+    return _command("node", [role, None if config is None else str(config), overrides])
+
+
+def registry_command(config: Path, overrides: Sequence[str]) -> list[str]:
+    """The command line that runs a schema registry."""
+    return _command("registry", [str(config), overrides])
+
+
+def _command(program: str, arguments: list[object]) -> list[str]:
+    # -P: do not import modules from the current directory.
+    return [sys.executable, "-P", "-m", "barnabas.cli.without_typer", program, json.dumps(arguments)]
+
+
+def exec_program(command: list[str]) -> NoReturn:
+    """Replace this process with one of these command lines. Signals wait until the program can handle them."""
+    sys.stdout.flush()
+    sys.stderr.flush()
+    early_signals.hold()
+    os.execv(command[0], command)
+
+
+def main(arguments: Sequence[str]) -> NoReturn:
+    """Run the program that one of these command lines names, and exit."""
+    early_signals.heed(exit_code=0)
+    program, given = arguments
+    run(program, json.loads(given))
+
+
+def run(program: str, arguments: Sequence[object]) -> NoReturn:
+    """Run `dev`, `node` or `registry` in this process, and exit."""
+    run_to_end("barnabas", lambda: sys.exit(_PROGRAMS[program](*arguments)))
+
+
+def _dev(layout: str, restart: bool, fresh: bool) -> int:
+    from barnabas.local.layout import Layout
+    from barnabas.local.run import run as run_cluster
+
+    screen = None
+    if sys.stdout.isatty():
+        from barnabas.cli.terminal.cluster_screen import LiveScreen
+
+        screen = LiveScreen()
+    try:
+        run_cluster(Layout.from_json(layout), restart=restart, fresh=fresh, screen=screen)
+    except (LayoutError, NodeDidNotStart) as error:
+        say(f"barnabas dev: {error}", err=True)
+        return EXIT_FAILED
+    return 0
+
+
+def _node(role: Role | None, config: str | None, overrides: Sequence[str]) -> int:
+    from barnabas.local.node import run_node
+
+    return run_node(role, None if config is None else Path(config), overrides)
+
+
+def _registry(config: str, overrides: Sequence[str]) -> int:
+    from barnabas.registry import program
+
+    return program.run(Path(config), overrides)
+
+
+_PROGRAMS: Final[dict[str, Callable[..., int]]] = {"dev": _dev, "node": _node, "registry": _registry}
+
+if __name__ == "__main__":
+    main(sys.argv[1:])

@@ -1,0 +1,30 @@
+"""A cluster of processes for another program, such as a test: `python -m barnabas.local LAYOUT OWNER`.
+
+It prints the same lines as `barnabas dev`, and stops when its standard input ends.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from typing import cast
+
+from barnabas.local.errors import CertificateError, LayoutError, NodeDidNotStart
+from barnabas.local.layout import Layout
+from barnabas.local.run import Owner, run
+from barnabas.server.settings.settings import SettingsError
+
+
+def main(arguments: Sequence[str]) -> None:
+    """Run the cluster. The arguments are `Layout.to_json()` and an `Owner`."""
+    layout, owner = arguments
+    try:
+        run(Layout.from_json(layout), restart=False, owner=cast("Owner", owner))
+    except SettingsError as error:
+        sys.exit("\n".join(error.mistakes))
+    except (LayoutError, NodeDidNotStart, CertificateError, OSError) as error:
+        sys.exit(str(error))
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])
