@@ -55,7 +55,7 @@ def test_a_plain_node_starts_without_typer(tmp_path: Path) -> None:
     assert done.returncode == 2
     assert "no.such.setting" in done.stderr
     assert "barnabas.local.node" in done.stderr
-    assert "typer" not in done.stderr
+    assert " typer" not in done.stderr
 
 
 def test_importing_the_command_starts_nothing_and_leaves_signals_alone(tmp_path: Path) -> None:

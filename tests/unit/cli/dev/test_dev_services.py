@@ -1,0 +1,69 @@
+"""A service that is only listed gets its files, ports and URL from `barnabas dev`, and runs for the fixtures."""
+
+import json
+
+import pytest
+import trio
+
+from barnabas.local.errors import ClusterError, LayoutError
+from barnabas.local.layout import Layout
+from barnabas.local.run import prepare
+from barnabas.local.services import SERVICES
+from barnabas.local.services.service import Service
+from barnabas.testing.running import Kafka
+
+
+class Sample(Service):
+    name = role = "sample"
+    number = 20
+    url_setting = "sample.url"
+
+    def settings(self, site):
+        return {"listeners": site.listener, "schema.registry.url": site.urls["schema-registry"]}
+
+    def program(self):
+        raise AssertionError("no process starts here")
+
+    async def serve(self, bootstrap, client, *, task_status):
+        task_status.started(f"http://sample/{bootstrap}")
+        await trio.sleep_forever()
+
+
+@pytest.fixture(autouse=True)
+def listed(monkeypatch):
+    monkeypatch.setitem(SERVICES, "sample", Sample())
+
+
+def test_files_ports_and_urls(tmp_path):
+    layout = Layout(tmp_path, 1, 1, 9092, services=("sample", "schema-registry"))
+    assert Layout.from_json(layout.to_json()) == layout
+    assert prepare(layout) == ["schema.registry.url=http://127.0.0.1:9291", "sample.url=http://127.0.0.1:9272"]
+    assert (tmp_path / "sample-220" / "sample.properties").read_text().splitlines()[1:] == [
+        "listeners=http://127.0.0.1:9272",
+        "schema.registry.url=http://127.0.0.1:9291",
+        "http.listener=127.0.0.1:9472",
+    ]
+    layout.write_cluster_file({})
+    cluster = json.loads(layout.cluster_file.read_text())
+    assert cluster["sample.url"] == "http://127.0.0.1:9272"
+    assert [node["id"] for node in cluster["nodes"]] == [101, 1, 201, 220]
+    Layout(tmp_path).forget()
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_layouts_that_cannot_run(tmp_path):
+    with pytest.raises(LayoutError, match="there is no service 'other', only schema-registry, "):
+        Layout(tmp_path, services=("other",))
+    Layout(tmp_path, controllers=80, services=("sample",))
+    with pytest.raises(LayoutError, match="80 controllers at most"):
+        Layout(tmp_path, controllers=81, services=("sample",))
+
+
+def test_the_fixture_starts_it_by_name():
+    kafka = Kafka("127.0.0.1:1", [])
+    try:
+        assert kafka.service("sample") == "http://sample/127.0.0.1:1"
+        with pytest.raises(ClusterError, match="there is no service 'other'"):
+            kafka.service("other")
+    finally:
+        kafka.close()
