@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final
@@ -54,7 +55,7 @@ async def _load_nothing(original: Callable[..., Any], loader: Any, partition: An
 
 
 def _always_trimmed(load: CleaningLoad, _: object) -> CleaningLoad:
-    return replace(load, trim_pause=0.3)
+    return dataclasses.replace(load, trim_pause=0.3)
 
 
 def _later_on_followers(original: Callable[..., None], starts: Any, partition: Any, *args: Any) -> None:
