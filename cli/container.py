@@ -20,6 +20,8 @@ from typing import Final
 
 from barnabas.cli.failures import EXIT_FAILED
 from barnabas.net.addresses import parse_host_port
+from barnabas.net.http.blocking import ask
+from barnabas.net.http.conversation import Request
 from barnabas.server.process import report
 from barnabas.server.settings.endpoints import controller_listener_names, http_address
 from barnabas.server.settings.log_dirs import log_directories
@@ -34,6 +36,7 @@ _CLUSTER_ID: Final = "5L6g3nShT-eMCtK--X86sw"
 _HTTP: Final = "0.0.0.0:9292"
 _OWN_CONTROLLER: Final = "localhost:29093"
 _HOST: Final = re.compile(r"(?<=://)[^,]*(?=:)")
+_READY: Final = Request("GET", "/health/ready")
 _HEALTH_SECONDS: Final = 4.0
 
 
@@ -135,22 +138,18 @@ def _tell_test_libraries(settings: Settings) -> None:
 
 def _health() -> int:
     """Ask the node in this container whether it is ready, and print its answer. Returns the exit code."""
-    from http.client import HTTPConnection, HTTPException  # urllib would use a proxy
-
     settings = Settings.load(settings_file(os.environ), environment=os.environ, with_kafka_variables=True)
     address = http_address(settings) if settings.is_set("http.listener") else _HTTP
     if address is None:
         print("http.listener is none, so the node's health cannot be checked")
         return 0
     host, port = parse_host_port(address)
-    connection = HTTPConnection("127.0.0.1" if host in ("", "0.0.0.0") else host, port, timeout=_HEALTH_SECONDS)
     try:
-        connection.request("GET", "/health/ready")
-        answer = connection.getresponse()
-        print(answer.read().decode().strip())
-    except (OSError, HTTPException) as error:
+        answer = ask(("127.0.0.1" if host in ("", "0.0.0.0") else host, port), _READY, _HEALTH_SECONDS)
+    except OSError as error:
         print(f"{address}: {error}")
         return EXIT_FAILED
+    print(answer.body.decode().strip())
     return 0 if answer.status == HTTPStatus.OK else EXIT_FAILED
 
 

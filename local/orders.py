@@ -6,8 +6,11 @@ import base64
 import json
 from collections.abc import Iterable
 from http import HTTPStatus
-from http.client import HTTPConnection
 from typing import Any, Final
+
+from barnabas.net.addresses import parse_host_port
+from barnabas.net.http.blocking import ask
+from barnabas.net.http.conversation import Request
 
 _SECONDS: Final = 60.0
 
@@ -25,17 +28,13 @@ def order(brokers: Iterable[str], action: str, *, password: str | None = None, *
     headers = {"Content-Type": "application/json"}
     if password is not None:
         headers["Authorization"] = f"Basic {base64.b64encode(f'admin:{password}'.encode()).decode()}"
+    request = Request("POST", f"/test/{action}", [*headers.items()], json.dumps(given).encode())
     for address in brokers:
-        host, _, port = address.rpartition(":")
-        connection = HTTPConnection(host, int(port), timeout=_SECONDS)
         try:
-            connection.request("POST", f"/test/{action}", json.dumps(given), headers=headers)
-            answer = connection.getresponse()
-            text = answer.read().decode()
+            answer = ask(parse_host_port(address), request, _SECONDS)
         except OSError as error:
             raise OrderRefused(f"{action}: the broker at {address} does not answer: {error}") from None
-        finally:
-            connection.close()
+        text = answer.body.decode()
         if answer.status == HTTPStatus.CONFLICT:
             raise StillInUse(text.strip())
         if answer.status != 200:

@@ -83,7 +83,7 @@ class TlsTransport:
             except ssl.SSLError as error:
                 self._flush_nowait()  # the alert that tells the other end
                 reason = _reason_for_client if self._ssl.server_side else _reason
-                raise TlsError(reason(error)) from None
+                raise TlsError(reason(error)) from error
             else:
                 self._is_verified = True
                 await self._flush()
@@ -199,7 +199,9 @@ class TlsTransport:
 class TlsNetwork:
     """A network all of whose connections are encrypted."""
 
-    def __init__(self, below: Network, context: ssl.SSLContext) -> None:
+    def __init__(self, below: Network, context: ssl.SSLContext, *, advise: bool = True) -> None:
+        """With `advise`, errors name the client's settings that would help. Other servers have other settings."""
+        self._advise: Final = advise
         self.below: Final = below
         self._context: Final = context
 
@@ -211,7 +213,12 @@ class TlsNetwork:
             await transport.handshake()
         except TlsError as error:
             below.close()
-            raise TlsError(f"{host_port_text(host, port)}: {error}") from None
+            raise TlsError(f"{host_port_text(host, port)}: {error if self._advise else error.__cause__}") from None
+        except ConnectionAbortedError:
+            below.close()
+            if self._advise:
+                raise
+            raise ConnectionAbortedError("it hung up during the TLS handshake") from None
         except BaseException:
             below.close()
             raise

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from barnabas.client.offsets import Place
+if TYPE_CHECKING:
+    from barnabas.client.offsets import Place
 
 _NAMES: Final = ("B", "kB", "MB", "GB", "TB", "PB")
 

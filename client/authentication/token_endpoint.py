@@ -9,17 +9,18 @@ from elsewhere cannot make a program talk to any server that it reaches:
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Mapping
+from contextlib import closing
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
-from urllib.parse import unquote, urlsplit
+from urllib.parse import SplitResult, unquote, urlsplit
 
 import trio
 
 from barnabas.client.authentication.kafka_opts import as_option, system_property
+from barnabas.net.addresses import host_port_text
+from barnabas.net.transport import Network, TcpNetwork, Transport
 
 if TYPE_CHECKING:
     import ssl
@@ -28,7 +29,6 @@ ALLOWED: Final = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
 
 _SECONDS: Final = 10.0
 _MOST_BYTES: Final = 1 << 20
-_PIECE: Final = 1 << 16
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,47 +68,45 @@ async def fetch(
     Redirects are not followed, because they could lead to addresses that are not allowed.
     """
     timeouts = timeouts or Timeouts()
-    work = partial(_fetch, address, body, headers or {}, tls, timeouts)
+    parts = urlsplit(address)
     with trio.move_on_after(timeouts.total):
-        return await trio.to_thread.run_sync(work, abandon_on_cancel=True)
+        if parts.scheme == "file":
+            return await trio.to_thread.run_sync(Path(unquote(parts.path)).read_bytes, abandon_on_cancel=True)
+        try:
+            return await _fetch(parts, body, headers or {}, tls, timeouts)
+        except OSError as error:
+            raise OSError(f"{address}: {error.strerror or error}") from None
     raise TimeoutError(f"{address}: no answer in {timeouts.total:g} s")
 
 
-def _fetch(
-    address: str, body: bytes | None, headers: Mapping[str, str], tls: ssl.SSLContext | None, timeouts: Timeouts
+async def _fetch(
+    parts: SplitResult, body: bytes | None, headers: Mapping[str, str], tls: ssl.SSLContext | None, timeouts: Timeouts
 ) -> bytes:
-    from http.client import HTTPConnection, HTTPException, HTTPSConnection  # slow to import, and rarely needed
+    from barnabas.net.http.client import exchange  # h11 is slow to import, and most clients never need it
+    from barnabas.net.http.conversation import Request
 
-    parts = urlsplit(address)
-    if parts.scheme == "file":
-        return Path(unquote(parts.path)).read_bytes()
-    host, end = parts.hostname or "", time.monotonic() + timeouts.total
-    connection: HTTPConnection
+    target = f"{parts.path or '/'}{'?' if parts.query else ''}{parts.query}"
+    request = Request("GET" if body is None else "POST", target, [*headers.items()], body or b"", _MOST_BYTES)
+    authority = parts.netloc.rpartition("@")[2]
+    host = authority if authority.isascii() else authority.encode("idna").decode()
+    with closing(await _connect(parts, tls, timeouts.connect or _SECONDS)) as transport:
+        answer = await exchange(transport, host, request, patience=timeouts.read or _SECONDS)
+    if answer.status != 200:
+        raise OSError(f"answers {answer.status} {answer.reason}")
+    return answer.body
+
+
+async def _connect(parts: SplitResult, tls: ssl.SSLContext | None, seconds: float) -> Transport:
+    host, port = parts.hostname or "", parts.port or (443 if parts.scheme == "https" else 80)
+    network: Network = TcpNetwork()
     if parts.scheme == "https":
-        from barnabas.client.tls.contexts import client_context
+        from barnabas.client.tls.contexts import client_context  # ssl is slow to import, too
+        from barnabas.net.tls import TlsNetwork
 
-        context = tls or client_context({})
-        connection = HTTPSConnection(host, parts.port, timeout=timeouts.connect or _SECONDS, context=context)
-    else:
-        connection = HTTPConnection(host, parts.port, timeout=timeouts.connect or _SECONDS)
-    try:
-        connection.connect()
-        connection.sock.settimeout(timeouts.read or _SECONDS)
-        target = f"{parts.path or '/'}{'?' if parts.query else ''}{parts.query}"
-        connection.request("GET" if body is None else "POST", target, body, dict(headers))
-        with connection.getresponse() as answer:
-            if answer.status != 200:
-                raise OSError(f"{address}: answers {answer.status} {answer.reason}")
-            content = bytearray()
-            while piece := answer.read1(_PIECE):
-                content += piece
-                if len(content) > _MOST_BYTES or time.monotonic() > end:
-                    raise OSError(f"{address}: the answer is too long or too slow")
-            return bytes(content)
-    except HTTPException as error:
-        raise OSError(f"{address}: no HTTP: {error!r}") from None
-    except OSError as error:
-        text = str(error)
-        raise OSError(text if address in text else f"{address}: {error.strerror or text}") from None
-    finally:
-        connection.close()
+        network = TlsNetwork(network, tls or await trio.to_thread.run_sync(lambda: client_context({})), advise=False)
+    with trio.move_on_after(seconds):
+        try:
+            return await network.connect(host, port)
+        except OSError as error:
+            raise OSError((error.strerror or str(error)).removeprefix(f"{host_port_text(host, port)}: ")) from None
+    raise TimeoutError("timed out")

@@ -13,11 +13,12 @@ import trio
 
 from barnabas.client.errors import AuthenticationFailed, ConfigurationError, NoRegistryAvailable, SchemaRegistryError
 from barnabas.client.retries import retry_pause
-from barnabas.client.schemas.http import exchange
 from barnabas.client.security import security_of
 from barnabas.client.tls.settings import TlsSettings
 from barnabas.client.wrong_loop import check_trio
 from barnabas.net.addresses import host_port_text
+from barnabas.net.http.client import exchange
+from barnabas.net.http.conversation import Request
 from barnabas.net.transport import Network, TcpNetwork, TlsError, Transport
 
 if TYPE_CHECKING:
@@ -105,7 +106,10 @@ class Asking:
             with trio.fail_at(min(deadline, now + _CONNECT_SECONDS)):
                 transport = await network.connect(*node.address)
             with trio.fail_at(min(deadline, now + _ANSWER_SECONDS) if method == "GET" else deadline):
-                return await exchange(transport, method, node.path + target, [node.host, *self._headers], body)
+                answer = await exchange(
+                    transport, node.authority, Request(method, node.path + target, self._headers, body)
+                )
+                return answer.status, answer.body
         except TlsError as error:
             raise AuthenticationFailed(f"schema registry: {error}") from None
         except OSError as error:
@@ -145,7 +149,6 @@ class _Node:
         self.user: Final = None if name is None else f"{unquote(name)}:{unquote(parts.password or '')}"
         self.authority: Final = host_port_text(*self.address)
         """`host:port`"""
-        self.host: Final = ("Host", self.authority)
         self._url: Final = f"{parts.scheme}://{self.authority}{parts.path.rstrip('/')}"
 
     def __str__(self) -> str:

@@ -12,6 +12,7 @@ from barnabas.registry.permissions import EVERYTHING, Rights
 from barnabas.registry.rest.api import Api, Call, Plain, read_json
 from barnabas.registry.rest.apicurio import pages as apicurio
 from barnabas.registry.rest.response_cache import KeptAnswers
+from barnabas.server.http.router import path_parts
 from barnabas.server.http.server import Answer, Handler, HttpError, HttpRequest
 
 _TYPE: Final = "application/vnd.schemaregistry.v1+json"
@@ -24,7 +25,7 @@ def handler(api: Api, most_bytes: int, rights: Rights = EVERYTHING, *, kept: Kep
     """
 
     async def answer(request: HttpRequest) -> Answer:
-        path = [unquote(part) for part in request.path.strip("/").split("/")] if request.path.strip("/") else []
+        path = [unquote(part) for part in path_parts(request.path.strip("/"))]
         query = parse_qs(request.query, keep_blank_values=True)
         try:
             text = await request.read(most_bytes) if request.method in ("POST", "PUT") else None

@@ -9,6 +9,7 @@ from typing import Final
 from barnabas.registry.errors import RegistryError
 from barnabas.registry.log.reader import LogReader
 from barnabas.registry.rest.routes import find_route
+from barnabas.server.http.router import path_parts
 from barnabas.server.http.server import Answer, Handler, HttpError, HttpRequest
 from barnabas.server.monitoring.metrics import Histogram, Metrics
 
@@ -46,7 +47,7 @@ class RequestStatistics:
 
 def _route(request: HttpRequest) -> str:
     """The request's route, which is the same in all contexts."""
-    parts = request.path.strip("/").split("/") if request.path.strip("/") else []
+    parts = path_parts(request.path.strip("/"))
     try:
         return find_route(request.method, parts[2:] if len(parts) > 2 and parts[0] == "contexts" else parts)
     except RegistryError:

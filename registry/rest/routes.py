@@ -4,13 +4,13 @@ answered with 404.
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Final
 
 from barnabas.registry.errors import no_such_page
 from barnabas.registry.permissions import Operation, Rights
 from barnabas.registry.subjects import Subject
+from barnabas.server.http.router import Match, Router
 
 READ, WRITE, DELETE, CONFIGURE = Operation
 SHOWN: Final = None
@@ -79,35 +79,24 @@ APICURIO: Final = (
 )
 """The routes of Apicurio's serializers. They call routes in `ROUTES`, which check the permissions."""
 
-
-def _split(route: str) -> tuple[str, list[str]]:
-    method, _, path = route.partition(" ")
-    return method, path.strip("/").split("/") if path != "/" else []
+_ROUTER: Final = Router[Operation | None]({**ROUTES, **dict.fromkeys(APICURIO)})
 
 
-_PARTS: Final = {route: _split(route) for route in (*ROUTES, *APICURIO)}
-_BY_SHAPE: Final = defaultdict[tuple[str, int], list[str]](list)
-"""The routes by method and number of parts."""
-for _route, (_method, _parts) in _PARTS.items():
-    _BY_SHAPE[_method, len(_parts)].append(_route)
+def _match(method: str, path: Sequence[str]) -> Match[Operation | None]:
+    found = _ROUTER.find(method, path)
+    if found is None:
+        raise no_such_page()
+    return found
 
 
 def find_route(method: str, path: Sequence[str]) -> str:
     """The route of a request, whose path comes in decoded parts. RegistryError if there is none."""
-    for route in _BY_SHAPE.get((method, len(path)), ()):
-        if all(map(_fits, _PARTS[route][1], path)):
-            return route
-    raise no_such_page()
-
-
-def _fits(part: str, given: str) -> bool:
-    return part == given or part.startswith("{")
+    return _match(method, path).route
 
 
 def check(rights: Rights, method: str, path: Sequence[str]) -> None:
     """RegistryError if there is no such page, or the user may not make this request."""
-    route = find_route(method, path)
-    operation = ROUTES.get(route)
-    if operation is not None:
-        parts = _PARTS[route][1]
-        rights.check(operation, Subject.read(path[parts.index("{subject}")]) if "{subject}" in parts else None)
+    found = _match(method, path)
+    if found.value is not None:
+        subject = found.parameters.get("subject")
+        rights.check(found.value, None if subject is None else Subject.read(subject))

@@ -30,10 +30,10 @@ async def bind_pages(
     if address is None:
         return None
     from barnabas.server.http.control_password import behind_password
-    from barnabas.server.http.node_pages import node_pages, route, show
+    from barnabas.server.http.node_pages import node_pages, show
     from barnabas.server.http.server import HttpServer
 
     controls = behind_password(others(), settings)
-    http = HttpServer(network, address, route(controls, show(node_pages(metrics, missing, status))))
+    http = HttpServer(network, address, show(node_pages(metrics, missing, status), controls))
     await http.bind()
     return http

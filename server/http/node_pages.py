@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
 from typing import Final
 
+from barnabas.server.http.router import Router, path_parts
 from barnabas.server.http.server import Answer, Handler, HttpRequest, json_answer, text_answer
 from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.settings.provided_values import hidden, hidden_within
@@ -38,29 +41,24 @@ def node_pages(
     }
 
 
-def show(pages: Mapping[str, Page]) -> Handler:
-    """A handler that only shows pages."""
+def show(pages: Mapping[str, Page], controls: Mapping[str, Handler] | None = None) -> Handler:
+    """A handler that shows pages. `controls` has the handlers for all that is below a path, such as `/test/`."""
+    router = Router(
+        {f"* {prefix}*": handler for prefix, handler in (controls or {}).items()}
+        | {f"* {path}": partial(_show_page, page) for path, page in pages.items()}
+    )
 
     async def handle(request: HttpRequest) -> Answer:
-        page = pages.get(request.path)
-        if page is None:
+        found = router.find(request.method, path_parts(request.path))
+        if found is None:
             return text_answer(404, f"not found; there are {', '.join(sorted(pages))}")
-        if request.method not in ("GET", "HEAD"):
-            text = text_answer(405, "only GET and HEAD")
-            return Answer(text.status, text.content_type, text.body, (("Allow", "GET, HEAD"),))
-        answer = page()
-        return answer if isinstance(answer, Answer) else await answer
+        return await found.value(request)
 
     return handle
 
 
-def route(handlers: Mapping[str, Handler], otherwise: Handler) -> Handler:
-    """A handler that routes each request by the prefix of its path."""
-
-    async def handle(request: HttpRequest) -> Answer:
-        for beginning, handler in handlers.items():
-            if request.path.startswith(beginning):
-                return await handler(request)
-        return await otherwise(request)
-
-    return handle
+async def _show_page(page: Page, request: HttpRequest) -> Answer:
+    if request.method not in ("GET", "HEAD"):
+        return replace(text_answer(405, "only GET and HEAD"), headers=(("Allow", "GET, HEAD"),))
+    answer = page()
+    return answer if isinstance(answer, Answer) else await answer

@@ -19,8 +19,9 @@ from barnabas.broker.process import run_broker
 from barnabas.client import Acl, AclOperation, AclResource, Admin, BrokerError, Consumer, Producer
 from barnabas.client.admin import TOPIC, QuotaEntity
 from barnabas.client.cluster import Cluster
-from barnabas.client.schemas.http import exchange
 from barnabas.controller.process import run_controller
+from barnabas.net.http.client import exchange
+from barnabas.net.http.conversation import Request
 from barnabas.net.memory import MemoryNetwork
 from barnabas.protocol.records.batch import iter_batches
 from barnabas.registry.process import run_registry
@@ -151,10 +152,10 @@ async def test_users_keep_their_passwords_permissions_quotas_and_tokens(folders)
 
 
 async def ask_registry(network, method, path, body=None):
-    headers = [("Host", "registry"), ("Content-Type", "application/json")]
+    content = b"" if body is None else json.dumps(body).encode()
+    request = Request(method, path, [("Content-Type", "application/json")], content)
     with closing(await network.connect("127.0.0.1", 8081)) as transport:
-        _, answer = await exchange(transport, method, path, headers, b"" if body is None else json.dumps(body).encode())
-    return json.loads(answer)
+        return json.loads((await exchange(transport, "registry", request)).body)
 
 
 @pytest.mark.parametrize("folders", ALL[1:], indirect=True)
