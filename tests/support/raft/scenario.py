@@ -19,6 +19,7 @@ Each `Ready` is printed, a line an action. Instead of random numbers member 1 ge
 
 from __future__ import annotations
 
+import dataclasses
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -259,7 +260,7 @@ class RaftScenario:
             batches = tuple(batch for batch in member.log if batch.base_offset >= reply.read_from)
             response = replace(response, batches=batches)
         if isinstance(reply.token, _Packet):
-            self.packets.append(replace(reply.token, response=response))
+            self.packets.append(dataclasses.replace(reply.token, response=response))
 
     def _take(self, links: list[str]) -> list[_Packet]:
         def is_meant(packet: _Packet) -> bool:
