@@ -21,7 +21,7 @@ Readers can go on with the old files while they have them open. Meanwhile the lo
 are not being cleaned. The round ends with `CleaningAborted` if the log loses a segment that is being cleaned, is
 truncated, deleted or abandoned, or is no longer compacted. New segments that are already in place stay.
 
-The caller runs the `steps` of a round. Each takes a millisecond or two in a thread. The code between two steps runs on
+The caller runs the `steps` of a round. Each takes some milliseconds in a thread. The code between two steps runs on
 the caller's event loop, which owns the log.
 """
 
@@ -34,6 +34,7 @@ from functools import partial
 from typing import Final
 
 from barnabas.protocol.records.batch import CorruptRecords, RecordBatch
+from barnabas.protocol.records.loops import COMPILED
 from barnabas.storage.compaction.offset_map import OffsetMap
 from barnabas.storage.compaction.plan import Dirt, group_segments
 from barnabas.storage.compaction.record_filter import BatchFilter
@@ -49,9 +50,9 @@ from barnabas.storage.segments.transaction_index import AbortedTransaction
 
 Step = Callable[[], object]
 
-_STEP_BYTES: Final = 1 << 17
-"""The size of one step. If a thread worked for longer, the event loop would have to wait for Python's
-interpreter lock.
+_STEP_BYTES: Final = 1 << 20 if COMPILED else 1 << 17
+"""The size of one step, some milliseconds of work. If a thread worked for longer, the event loop would have to wait for
+Python's interpreter lock. If steps were smaller, handing them to the thread would cost more than their work.
 """
 
 
