@@ -29,13 +29,16 @@ from typing import NamedTuple
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records import loops
 from barnabas.protocol.records.batch import (
+    ATTRIBUTES_OFFSET,
     BATCH_OVERHEAD,
     COMPRESSION_MASK,
+    CONTROL_FLAG,
     DEFAULT_MAX_DECOMPRESSED,
     LENGTH_OFFSET,
     LOG_OVERHEAD,
     MAGIC,
     MAGIC_OFFSET,
+    NO_PRODUCER_ID,
     NO_TIMESTAMP,
     TIMESTAMP_TYPE_FLAG,
     TRANSACTIONAL_FLAG,
@@ -46,6 +49,7 @@ from barnabas.protocol.records.batch import (
 )
 from barnabas.protocol.records.builder import BatchBuilder, assemble_batch
 from barnabas.protocol.records.compression import compress_pieces, decompress_pieces
+from barnabas.protocol.records.crc32c import crc32c
 from barnabas.protocol.types import Buffer, decode_varint
 from barnabas.storage.config import MAX_LONG, NO_RECORD_LIMIT, LogConfig, SchemaRule
 
@@ -176,7 +180,7 @@ def validate_batch(batch: RecordBatch, *, config: ProduceRules, now_ms: int, bud
     `budget` bytes.
     """
     _check_header(batch, config)
-    bounded = batch.is_compressed and config.max_decompressed_record_bytes < NO_RECORD_LIMIT
+    bounded = config.max_decompressed_record_bytes < NO_RECORD_LIMIT and batch.is_compressed
     if config.reads_records or bounded or not _looks_right(batch, config, now_ms):
         batch = _read_records(batch, config, now_ms, budget)
     elif config.log_append_time:
@@ -222,7 +226,7 @@ def _check_header(batch: RecordBatch, config: ProduceRules) -> None:
         raise WireError(ErrorCode.INVALID_RECORD, f"The base offset must be 0, not {batch.base_offset}")
     if batch.size > config.max_message_bytes:
         raise _too_large(batch.size, config)
-    if not batch.verify_crc():
+    if crc32c(batch.view[ATTRIBUTES_OFFSET:]) != batch.crc:
         raise WireError(ErrorCode.CORRUPT_MESSAGE, f"The batch's CRC is not the {batch.crc:#010x} it claims")
     codec = batch.attributes & COMPRESSION_MASK
     if codec > Compression.ZSTD:
@@ -232,12 +236,12 @@ def _check_header(batch: RecordBatch, config: ProduceRules) -> None:
             ErrorCode.INVALID_RECORD,
             f"The batch claims {batch.records_count} records and {batch.last_offset_delta + 1} offsets",
         )
-    if batch.is_control:
+    if batch.attributes & CONTROL_FLAG:
         raise WireError(ErrorCode.INVALID_RECORD, "Clients may not write control records")
-    if batch.has_producer_id:
+    if batch.producer_id > NO_PRODUCER_ID:
         if batch.base_sequence < 0:
             raise WireError(ErrorCode.INVALID_RECORD, f"Producer {batch.producer_id} sent no sequence number")
-    elif batch.is_transactional:
+    elif batch.attributes & TRANSACTIONAL_FLAG:
         raise WireError(ErrorCode.INVALID_RECORD, "A transactional batch needs a producer id")
 
 

@@ -10,8 +10,9 @@ If a batch is refused with a retriable error, the producer's following batches a
 
 The first batches of a transaction in a partition wait until its coordinator knows the partition
 (`broker/transactions/verification.py`). If a topic has schema validation, batches wait until the schema registry has
-answered for their schemas (`broker/produce/schema_validation.py`). Other batches of the same request do not wait for
-them. An answer never has UNKNOWN_SERVER_ERROR, which would make clients write the records twice.
+answered for their schemas (`broker/produce/schema_validation.py`). A batch that expands enormously waits for
+its check (`broker/produce/record_checks.py`). Other batches of the same request do not wait for them. An answer never
+has UNKNOWN_SERVER_ERROR, which would make clients write the records twice.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from barnabas.broker.partitions.refused_batches import RefusedBatches
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.produce.delayed_produce import PendingProduce
 from barnabas.broker.produce.joint_write import JointWrite
+from barnabas.broker.produce.record_checks import RecordChecks
 from barnabas.broker.transactions.verification import Operation, as_produce_error
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -34,7 +36,7 @@ from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.records.batch import PRODUCER_OFFSET, RecordBatch, looks_transactional
 from barnabas.server.logging import get_logger
 from barnabas.server.requests.dispatch import Handler, Request
-from barnabas.storage.log.validator import RejectedRecords, only_batch, validate_batch
+from barnabas.storage.log.validator import RejectedRecords, only_batch
 
 if TYPE_CHECKING:
     from barnabas.broker.fetch.fetch_session import PartitionKey, TopicKey
@@ -78,7 +80,8 @@ _Origin = tuple[_Parts, "PartitionKey", Answer]
 
 
 def make_handler(parts: BrokerParts) -> Handler:
-    return ProduceHandler(parts.replicas, parts.transactions.verification, parts.schema_checks).handle
+    checks = RecordChecks(parts.spawn, parts.threads)
+    return ProduceHandler(parts.replicas, checks, parts.transactions.verification, parts.schema_checks).handle
 
 
 class ProduceHandler:
@@ -87,6 +90,7 @@ class ProduceHandler:
     def __init__(
         self,
         manager: ReplicaManager,
+        checks: RecordChecks,
         verification: TransactionVerification | None = None,
         schemas: SchemaChecks | None = None,
     ) -> None:
@@ -94,6 +98,7 @@ class ProduceHandler:
         there is no schema registry, and topics with schema validation take no records.
         """
         self._manager: Final = manager
+        self._checks: Final = checks
         self._verification: Final = verification
         self._schemas: Final = schemas
         self._refused: Final = RefusedBatches()
@@ -138,10 +143,11 @@ class ProduceHandler:
         records: memoryview | None,
         answer: Answer,
         *,
-        is_valid: bool = False,
+        checked: bool = False,
+        fits_schemas: bool = False,
     ) -> None:
         """Add one partition's batch to the next write, have it verified first, or put the error into its answer.
-        `is_valid`: it has already passed the schema checks.
+        A batch that has waited comes here again: `checked` and `fits_schemas` say what it has passed.
         """
         manager, request = self._manager, parts.request
         acks = request.body.acks
@@ -160,11 +166,18 @@ class ProduceHandler:
                 raise WireError(ErrorCode.INVALID_TOPIC_EXCEPTION)
             started = partition
             partition.check_append(acks)
-            now_ms = manager.wall_clock_ms()
-            if not is_valid:
-                batch = validate_batch(batch, config=partition.rules, now_ms=now_ms)
-                if partition.rules.schemas and self._waits_for_schemas(parts, place, partition, batch, answer):
+            rules = partition.rules
+            if not checked:
+                lane, now_ms = (place, id(request.connection)), manager.wall_clock_ms()
+                valid = self._checks.at_once(lane, batch, rules, now_ms)
+                if valid is None:
+                    parts.open += 1
+                    then = partial(self._after_check, (parts, place, answer), partition, batch)
+                    self._checks.later(lane, batch, rules, now_ms, then)
                     return
+                batch = valid
+            if rules.schemas and not fits_schemas and self._waits_for_schemas(parts, place, partition, batch, answer):
+                return
             joint = self._unwritten.get(partition)
             if joint is not None:
                 if joint.join(batch, (parts, place, answer)):
@@ -234,6 +247,17 @@ class ProduceHandler:
                 if batch.has_producer_id:
                     self._refused.add(place, batch)
 
+    def _after_check(
+        self, origin: _Origin, partition: Partition, sent: RecordBatch, verdict: RecordBatch | WireError
+    ) -> None:
+        parts, place, answer = origin
+        if isinstance(verdict, WireError):
+            _refuse(answer, verdict, partition)
+            self._expect_again(place, sent.view, verdict.code)
+        else:
+            self._append(parts, place[0], verdict.view, answer, checked=True)
+        self._one_is_through(parts)
+
     def _waits_for_schemas(
         self, parts: _Parts, place: PartitionKey, partition: Partition, batch: RecordBatch, answer: Answer
     ) -> bool:
@@ -241,7 +265,7 @@ class ProduceHandler:
 
         def asked(error: WireError | None) -> None:
             if error is None:
-                self._append(parts, place[0], batch.view, answer, is_valid=True)
+                self._append(parts, place[0], batch.view, answer, checked=True, fits_schemas=True)
             else:
                 _refuse(answer, error, partition)
                 self._expect_again(place, batch.view, error.code)

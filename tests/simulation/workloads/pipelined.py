@@ -1,7 +1,8 @@
 """A producer that has several requests under way, like librdkafka's and Java's.
 
 After an error it waits for the answers to all of them. Then it sends all that is left again, in order. So while a
-broker refuses a batch for now, it must not take the next one, nor call it out of order.
+broker refuses a batch for now, it must not take the next one, nor call it out of order. Some batches
+expand enormously, so that a broker that checks records puts them aside. The next ones must not overtake them.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.records.builder import BatchBuilder
+from barnabas.protocol.records.compression import Compression
 from tests.simulation.history.operations import Place, Send
 from tests.simulation.world.cluster import START_MS, Violation
 
@@ -32,6 +34,8 @@ _APART: Final = 0.005
 """Seconds between two requests, on average."""
 _TOGETHER_CHANCE: Final = 0.5
 """That the requests leave at once, so that the broker may get them with one read."""
+_PADDED_EVERY: Final = 12
+_PADDING: Final = [("padding", bytes(70_000))]
 _BACKOFF: Final = 0.1
 _TIMEOUT_MS: Final = 5000
 _NO_TIMEOUT: Final = 0x7FFFFFFF
@@ -114,8 +118,15 @@ class _Pipeline:
 
     def _request(self, batch: _Batch, producer: tuple[int, int]) -> ProduceRequest:
         topic, partition = self._place
-        builder = BatchBuilder(producer_id=producer[0], producer_epoch=producer[1], base_sequence=batch.sequence)
-        builder.append(START_MS + int(batch.send.sent_at * 1000), None, batch.value.encode())
+        is_padded = batch.sequence % _PADDED_EVERY == 1
+        builder = BatchBuilder(
+            Compression.ZSTD if is_padded else Compression.NONE,
+            producer_id=producer[0],
+            producer_epoch=producer[1],
+            base_sequence=batch.sequence,
+        )
+        timestamp = START_MS + int(batch.send.sent_at * 1000)
+        builder.append(timestamp, None, batch.value.encode(), _PADDING if is_padded else ())
         data = ProduceRequest.PartitionProduceData(index=partition, records=builder.build())
         topics = [ProduceRequest.TopicProduceData(name=topic, partition_data=[data])]
         return ProduceRequest(acks=-1, timeout_ms=_TIMEOUT_MS, topic_data=topics)
@@ -129,6 +140,8 @@ class _Pipeline:
         elif code is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
             if before is not None and _was_refused_for_now(before):
                 raise Violation(f"{batch.value} was called out of order, after the one before it was refused for now")
+            if before is not None and not before.error_code and not self._world.history.expects_nothing:
+                raise Violation(f"{batch.value} was called out of order, though the one before it was written")
             return batch is self.waiting[0]
         elif code is ErrorCode.INVALID_TIMESTAMP:  # a clock has jumped, and the record is given up
             self.waiting.remove(batch)

@@ -22,6 +22,7 @@ from barnabas.broker.handlers.records.produce import ProduceHandler
 from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.partitions.isr import IsrChange
 from barnabas.broker.partitions.partition import Partition
+from barnabas.broker.produce.record_checks import RecordChecks
 from barnabas.broker.produce.schema_validation import SchemaChecks
 from barnabas.broker.replicas.metadata_changes import ReplicaChanges
 from barnabas.broker.replicas.replica_manager import ReplicaConfig, ReplicaManager
@@ -44,6 +45,7 @@ from barnabas.protocol.message import Message
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.records.builder import BatchBuilder
+from barnabas.server.environment import in_thread
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import format_directory
@@ -245,7 +247,8 @@ class BrokerHarness:
         self.registry = FakeSchemas()
         self.spawned: list[tuple[Any, ...]] = []
         checks = SchemaChecks(self.registry, lambda *call: self.spawned.append(call), 5.0)
-        self.produce_handler = ProduceHandler(self.manager, schemas=checks)
+        self.record_checks = RecordChecks(lambda *call: self.spawned.append(call), in_thread)
+        self.produce_handler = ProduceHandler(self.manager, self.record_checks, schemas=checks)
         self.fetch_handler = FetchHandler(self.manager, max_bytes=50_000_000)
         self.list_offsets_handler = ListOffsetsHandler(self.manager)
         self.epoch_handler = OffsetForLeaderEpochHandler(self.manager)

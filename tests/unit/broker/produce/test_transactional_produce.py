@@ -55,7 +55,7 @@ class Transactions:
             clock=lambda: broker.now,
             wall_clock_ms=lambda: broker.now_ms,
         )
-        broker.produce_handler = ProduceHandler(broker.manager, self.verification)
+        broker.produce_handler = ProduceHandler(broker.manager, broker.record_checks, self.verification)
         self.markers = WriteTxnMarkersHandler(
             broker.manager,
             timeout=30.0,

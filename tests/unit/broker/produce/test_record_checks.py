@@ -1,0 +1,66 @@
+"""Batches that expand enormously are checked aside, and keep their place among their producer's batches."""
+
+import tracemalloc
+
+import pytest
+import trio
+
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.records.compression import Compression
+from barnabas.storage.log.validator import ProduceRules, only_batch, validate_batch
+from tests.support.nodes.broker_harness import FakeConnection, batch, produced
+from tests.support.protocol.bombs import CODECS, bomb, now_ms
+
+
+async def settle(broker):
+    while broker.spawned:
+        async with trio.open_nursery() as nursery:
+            for call in broker.spawned:
+                nursery.start_soon(*call)
+            broker.spawned.clear()
+
+
+@pytest.fixture
+def topic(broker):
+    broker.create_topic("t", cleanup_policy="compact")
+    return broker
+
+
+@pytest.mark.parametrize("megabytes", [0.2, 6], ids=["in a turn of its own", "in a thread"])
+async def test_only_the_same_producer_waits_behind_it(topic, megabytes):
+    one, other = FakeConnection(), FakeConnection()
+    small = bomb(Compression.GZIP, 1, 10, topic.now_ms)
+    large = topic.produce(("t", 0, bomb(Compression.GZIP, 2, int(megabytes * 500_000), topic.now_ms)), connection=one)
+    behind = topic.produce(("t", 0, small), connection=one)
+    beside = topic.produce(("t", 0, small), connection=other)
+    assert (large.waits, behind.waits, beside.waits) == (True, True, False)
+    await settle(topic)
+    assert [produced(request).base_offset for request in (beside, large, behind)] == [0, 1, 3]
+    assert produced(topic.produce(("t", 0, small), connection=one)).base_offset == 4
+
+
+async def test_a_refusal_behind_it_names_its_records(topic):
+    one = FakeConnection()
+    topic.produce(("t", 0, bomb(Compression.ZSTD, 1, 200_000, topic.now_ms)), connection=one)
+    keyless = topic.produce(("t", 0, batch(b"no key")), connection=one)
+    await settle(topic)
+    answer = produced(keyless)
+    assert (answer.error_code, [each.batch_index for each in answer.record_errors]) == (ErrorCode.INVALID_RECORD, [0])
+
+
+@pytest.mark.parametrize("target", [None, Compression.NONE, Compression.SNAPPY, Compression.ZSTD])
+@pytest.mark.parametrize("codec", CODECS, ids=lambda codec: codec.name)
+def test_one_huge_record_is_checked_in_little_memory(codec, target):
+    sent = only_batch(memoryview(bomb(codec, 1, 18 << 20)))
+    rules = ProduceRules(full=True, compression=target)
+    validate_batch(only_batch(memoryview(bomb(codec, 1, 10))), config=rules, now_ms=now_ms())  # imports the libraries
+    tracemalloc.start()
+    try:
+        if target is Compression.NONE:
+            with pytest.raises(WireError, match="exceeds max"):
+                validate_batch(sent, config=rules, now_ms=now_ms())
+        else:
+            assert validate_batch(sent, config=rules, now_ms=now_ms()).compression is (target or codec)
+        assert tracemalloc.get_traced_memory()[1] < 4 << 20
+    finally:
+        tracemalloc.stop()
