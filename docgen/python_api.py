@@ -22,6 +22,7 @@ from barnabas.client.offsets import ListedOffset
 from barnabas.client.producer.receipts import Receipt
 from barnabas.client.schemas.rest import BlockingRegistry
 from barnabas.client.security import SecuritySettings
+from barnabas.operations import api as operations
 from barnabas.testing import containers
 from barnabas.testing.processes import Cluster, ClusterNode
 from barnabas.testing.running import Kafka
@@ -125,6 +126,13 @@ PAGES: Final = (
             **_unexported(ClockReading, DelegationToken, GroupMember, ListedOffset, LogDirectoryDescription),
             **_unexported(Node, PartitionView, SetAsideLog),
         },
+    ),
+    Page(
+        "operations.md",
+        operations,
+        "The doctor, drain, balance, reassignments, offset resets and backups, as the commands run them.\n"
+        "[Run operations from Python](../../operate/from-python.md) has examples.",
+        _named(operations, *sorted(_exported(operations), key=lambda name: name[0].isupper())),
     ),
     Page(
         "blocking.md",

@@ -102,7 +102,7 @@ async def _is_controller(admin: Admin, node: int) -> bool:
         raise
 
 
-async def undo(admin: Admin, broker: int, *, report: Report = ignore) -> list[Place]:
+async def undo_drain(admin: Admin, broker: int, *, report: Report = ignore) -> list[Place]:
     """Let the broker have replicas again. Cancels the moves away from it, and returns those partitions."""
     load = await look(admin, 0)
     check_up(load, broker)

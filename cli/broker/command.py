@@ -26,7 +26,7 @@ from barnabas.operations.balance.planning import (
     plan_to_fill,
 )
 from barnabas.operations.cordon import is_cordoned, uncordon
-from barnabas.operations.drain import Drained, drain, undo
+from barnabas.operations.drain import Drained, drain, undo_drain
 from barnabas.operations.wording import bytes_text, counted, listed_partitions
 
 app = noun("Empty a broker, or fill a new one.")
@@ -109,7 +109,7 @@ def _drained_text(broker: int, done: Drained) -> str:
 
 
 def _undo(access: Access, broker: int, *, as_json: bool) -> None:
-    stayed = operate(access, lambda admin, report: undo(admin, broker, report=report))
+    stayed = operate(access, lambda admin, report: undo_drain(admin, broker, report=report))
     if as_json:
         places = [{"topic": topic, "partition": index} for topic, index in stayed]
         show_json({"broker": broker, "partitions_kept": places})

@@ -21,7 +21,7 @@ async def look_at_idle(admin: Admin, seconds: float = 0.0) -> ClusterLoad:
 
 
 def plan_for(load: ClusterLoad, topics: Collection[str] = ()) -> list[Move[Place]]:
-    """The moves that even out the cluster, for these topics or for all. Raises OperationError for an unknown topic."""
+    """The moves that even out the cluster, for these topics or for all. An unknown topic is an OperationError."""
     unknown = set(topics).difference(partition.key[0] for partition in load.partitions)
     if unknown:
         raise OperationError(f"there is no topic {min(unknown)}; `barnabas topic list` shows them")

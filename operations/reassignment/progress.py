@@ -38,10 +38,12 @@ class Movements:
 
     @property
     def copied(self) -> int:
+        """The bytes that all new replicas have now."""
         return sum(each.copied for each in self.partitions.values())
 
     @property
     def total(self) -> int:
+        """The bytes that they will have at the end."""
         return sum(each.total for each in self.partitions.values())
 
 

@@ -1,0 +1,77 @@
+"""The public names of all operations. A command imports only the one module that it needs, and so starts sooner."""
+
+from barnabas.operations.backup.archive import Backup
+from barnabas.operations.backup.restore import Restore, prepare_restore
+from barnabas.operations.balance.load import ClusterLoad
+from barnabas.operations.balance.moves import carry_out
+from barnabas.operations.balance.planning import Share, left_alone, look_at_idle, plan_for, plan_to_fill, shares
+from barnabas.operations.cordon import cordon, is_cordoned, uncordon
+from barnabas.operations.doctor.causes import Cause
+from barnabas.operations.doctor.diagnosis import Diagnosis, diagnose
+from barnabas.operations.doctor.finding import Finding, Severity
+from barnabas.operations.drain import Drained, drain, undo_drain
+from barnabas.operations.errors import InvalidInput, MovesInProgress, NothingCommitted, OperationError, TooFewBrokers
+from barnabas.operations.events import LeftMoving, Notice, Progress
+from barnabas.operations.offsets import OffsetChange, Target, reset_offsets
+from barnabas.operations.reassignment.moves import (
+    Proposal,
+    Verification,
+    cancel_moves,
+    execute_plan,
+    generate_plan,
+    list_moves,
+    verify_plan,
+)
+from barnabas.operations.reassignment.plan import read_plan, save_plan
+from barnabas.operations.reassignment.progress import Movement, Movements
+from barnabas.operations.trim import Trim, execute_trim, plan_trim
+
+__all__ = [
+    "Backup",
+    "Cause",
+    "ClusterLoad",
+    "Diagnosis",
+    "Drained",
+    "Finding",
+    "InvalidInput",
+    "LeftMoving",
+    "Movement",
+    "Movements",
+    "MovesInProgress",
+    "NothingCommitted",
+    "Notice",
+    "OffsetChange",
+    "OperationError",
+    "Progress",
+    "Proposal",
+    "Restore",
+    "Severity",
+    "Share",
+    "Target",
+    "TooFewBrokers",
+    "Trim",
+    "Verification",
+    "cancel_moves",
+    "carry_out",
+    "cordon",
+    "diagnose",
+    "drain",
+    "execute_plan",
+    "execute_trim",
+    "generate_plan",
+    "is_cordoned",
+    "left_alone",
+    "list_moves",
+    "look_at_idle",
+    "plan_for",
+    "plan_to_fill",
+    "plan_trim",
+    "prepare_restore",
+    "read_plan",
+    "reset_offsets",
+    "save_plan",
+    "shares",
+    "uncordon",
+    "undo_drain",
+    "verify_plan",
+]
