@@ -17,7 +17,7 @@ def main() -> NoReturn:
     early_signals.heed(exit_code=0 if is_node else None)  # a node exits as if it had stopped cleanly
     if (node := plain_node(arguments)) is not None:
         without_typer.run("node", node)
-    from barnabas.cli.main import main as run_command
+    from barnabas.cli.main import main as run_command  # noqa: PLC0415 - after the handlers: typer takes 60 ms
 
     if not is_node:
         early_signals.leave_interrupts()

@@ -20,7 +20,7 @@ def run_to_end(program: str, work: Callable[[], object]) -> NoReturn:
     except KeyboardInterrupt:
         sys.exit(EXIT_INTERRUPTED)
     except (Exception, BaseExceptionGroup) as error:
-        from barnabas.cli.terminal.error_messages import explain
+        from barnabas.cli.terminal.error_messages import explain  # noqa: PLC0415 - 160 ms
 
         failure = explain(error)
         if failure is None:
@@ -37,6 +37,6 @@ def _leave_full_stdout() -> None:
     try:
         sys.stdout.flush()
     except OSError:
-        from barnabas.cli.terminal.streams import leave_stdout
+        from barnabas.cli.terminal.streams import leave_stdout  # noqa: PLC0415 - trio takes 140 ms
 
         leave_stdout()

@@ -16,6 +16,12 @@ from barnabas.cli.terminal.output import show_json
 from barnabas.cli.terminal.wrapping import say
 from barnabas.net.transport import TcpNetwork
 from barnabas.protocol.types import uuid_text
+from barnabas.server.quorum.metadata_directory import metadata_home
+from barnabas.server.settings.settings import Settings
+from barnabas.server.startup.format import controller_listener, format_directory, parse_initial_controllers
+from barnabas.server.startup.initial_users import parse_first_user, random_salt
+from barnabas.server.startup.running_quorum import refuse_to_revive_a_voter
+from barnabas.storage.disk.checkpoint import META_PROPERTIES
 
 if TYPE_CHECKING:
     from barnabas.metadata.records import MetadataRecord
@@ -70,10 +76,6 @@ def format_node(
         return
     if config is None and not {"KAFKA_PROCESS_ROLES", "BARNABAS_PROCESS_ROLES"} & os.environ.keys():
         raise UsageError(_NEEDS)
-    from barnabas.server.settings.settings import Settings
-    from barnabas.server.startup.format import controller_listener, format_directory, parse_initial_controllers
-    from barnabas.server.startup.running_quorum import refuse_to_revive_a_voter
-
     settings = Settings.load(
         config, overrides=override or [], environment=os.environ, with_kafka_variables=config is None
     )
@@ -119,8 +121,6 @@ def new_cluster_id() -> str:
 def _users(texts: list[str]) -> list[MetadataRecord]:
     if not texts:
         return []
-    from barnabas.server.startup.initial_users import parse_first_user, random_salt
-
     try:
         return [parse_first_user(text, random_salt) for text in texts]
     except ValueError as error:
@@ -133,7 +133,4 @@ def _new_uuid() -> bytes:
 
 def _is_formatted(settings: Settings) -> bool:
     """Whether the metadata log's directory is formatted. If it is, this node's vote is still on disk."""
-    from barnabas.server.quorum.metadata_directory import metadata_home
-    from barnabas.storage.disk.checkpoint import META_PROPERTIES
-
     return (Path(metadata_home(settings)) / META_PROPERTIES).exists()

@@ -22,6 +22,7 @@ from barnabas.cli.arguments.aliases import Group
 from barnabas.cli.broker.start import Config, Overrides
 from barnabas.cli.broker.start import app as broker
 from barnabas.cli.ending import run_to_end
+from barnabas.protocol.records.loops import describe
 
 SECTIONS: Final[Mapping[str, Mapping[str, str]]] = {
     "Run a cluster": {
@@ -154,8 +155,6 @@ OptionalConfig = Annotated[Path | None, typer.Option("--config", metavar="FILE",
 
 def _show_version(wanted: bool) -> None:
     if wanted:
-        from barnabas.protocol.records.loops import describe
-
         typer.echo(f"barnabas {barnabas.__version__} ({describe()})")
         raise typer.Exit()
 

@@ -66,12 +66,12 @@ def run(program: str, arguments: Sequence[object]) -> NoReturn:
 
 
 def _dev(layout: str, restart: bool, fresh: bool) -> int:
-    from barnabas.local.layout import Layout
-    from barnabas.local.run import run as run_cluster
+    from barnabas.local.layout import Layout  # noqa: PLC0415 - 25 ms of every other command
+    from barnabas.local.run import run as run_cluster  # noqa: PLC0415 - 0.3 s of every other command
 
     screen = None
     if sys.stdout.isatty():
-        from barnabas.cli.terminal.cluster_screen import LiveScreen
+        from barnabas.cli.terminal.cluster_screen import LiveScreen  # noqa: PLC0415 - rich adds 5 MB
 
         screen = LiveScreen()
     try:
@@ -83,13 +83,13 @@ def _dev(layout: str, restart: bool, fresh: bool) -> int:
 
 
 def _node(role: Role | None, config: str | None, overrides: Sequence[str]) -> int:
-    from barnabas.local.node import run_node
+    from barnabas.local.node import run_node  # noqa: PLC0415 - 0.3 s of every other command
 
     return run_node(role, None if config is None else Path(config), overrides)
 
 
 def _registry(config: str, overrides: Sequence[str]) -> int:
-    from barnabas.registry import program
+    from barnabas.registry import program  # noqa: PLC0415 - 0.3 s of every other command
 
     return program.run(Path(config), overrides)
 

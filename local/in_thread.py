@@ -214,7 +214,7 @@ def embedded(
             directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="barnabas-"))
         security = None
         if secure:
-            from barnabas.local.secure.files import LocalSecurity  # imports all of cryptography
+            from barnabas.local.secure.files import LocalSecurity  # noqa: PLC0415 - needs the extra `security`
 
             security = LocalSecurity(Path(directory) / "secure")
         nodes = _Nodes(

@@ -338,6 +338,19 @@ class Layout:
         write_whole(self.cluster_file, json.dumps(cluster, indent=1) + "\n")
 
 
+def make_directory(directory: Path) -> None:
+    """Create the cluster's directory if it is missing, and make git ignore it.
+
+    An existing directory may be part of a project, so its git settings are left alone.
+    """
+    try:
+        directory.mkdir(parents=True)
+    except FileExistsError:
+        if directory.name != DEFAULT_NAME or (directory / ".gitignore").exists():
+            return
+    write_whole(directory / ".gitignore", "# Made by barnabas dev.\n*\n")
+
+
 def _write_settings(node: NodeSpec, settings: dict[str, str]) -> None:
     lines = [f"# {node.name} of the development cluster; written at each start of `barnabas dev`"]
     lines += [f"{name}={value}" for name, value in settings.items()]

@@ -38,7 +38,7 @@ async def move_leader(admin: Admin, topic: str, partition: int, to: int | None =
 
 async def move_coordinator(admin: Admin, group: str, to: int | None = None) -> int:
     """Let another broker coordinate the group, or broker `to`. Returns its id. Raises OrderRefused."""
-    from barnabas.broker.coordinators.coordinators import partition_of
+    from barnabas.broker.coordinators.coordinators import partition_of  # noqa: PLC0415 - 130 ms
 
     described = (await admin.describe_topics([_GROUPS]))[_GROUPS]
     if not isinstance(described, TopicDescription):

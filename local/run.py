@@ -7,12 +7,11 @@ import shutil
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
 from barnabas.local.delay import Delay
 from barnabas.local.errors import LayoutError, NodeDidNotStart
-from barnabas.local.layout import DEFAULT_NAME, HOST, Layout, NodeSpec, write_whole
+from barnabas.local.layout import HOST, Layout, NodeSpec, make_directory
 from barnabas.local.node import preload, run_node
 from barnabas.local.screen import Screen
 from barnabas.local.services import SERVICES
@@ -76,19 +75,6 @@ def run(
             shutil.rmtree(layout.directory, ignore_errors=True)
 
 
-def make_directory(directory: Path) -> None:
-    """Create the cluster's directory if it is missing, and make git ignore it.
-
-    An existing directory may be part of a project, so its git settings are left alone.
-    """
-    try:
-        directory.mkdir(parents=True)
-    except FileExistsError:
-        if directory.name != DEFAULT_NAME or (directory / ".gitignore").exists():
-            return
-    write_whole(directory / ".gitignore", "# Made by barnabas dev.\n*\n")
-
-
 def prepare(layout: Layout) -> Sequence[str]:
     """Write the configuration files, and format new directories. Returns lines with the settings that clients need
     besides the address.
@@ -148,7 +134,7 @@ def _secure(layout: Layout) -> tuple[Sequence[MetadataRecord], ClientAccess | No
     """Create the certificates. Returns the first user, and the settings that clients need."""
     if not layout.secure:
         return (), None
-    from barnabas.local.secure.files import LocalSecurity  # imports all of cryptography
+    from barnabas.local.secure.files import LocalSecurity  # noqa: PLC0415 - needs the extra `security`
 
     security = LocalSecurity(layout.security_directory)
     return security.first_user(), security.access(layout.bootstrap, layout.urls.get(SchemaRegistry.name))

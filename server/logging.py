@@ -73,7 +73,7 @@ class Logger:
         elif _json_lines is not None and not _has_set_up_structlog():
             _json_lines.write(level, event, values)
         else:
-            import structlog
+            import structlog  # noqa: PLC0415 - 0.1 s and 6 MB
 
             getattr(structlog.get_logger(self._name), level)(event, **values)
 
@@ -162,7 +162,7 @@ def set_up(settings: Settings, **bound: object) -> LineWriter:
 
 
 def _set_up_console(writer: LineWriter, bound: Mapping[str, object], *, colors: bool) -> None:
-    import structlog
+    import structlog  # noqa: PLC0415 - 0.1 s and 6 MB
 
     plain = structlog.dev.plain_traceback
     structlog.configure(

@@ -72,7 +72,7 @@ def embedded(
     Raises:
         EmbeddedError: the nodes did not start. The message says why.
     """
-    from barnabas.testing.arguments import settings_text
+    from barnabas.testing.arguments import settings_text  # noqa: PLC0415 - keeps pytest quick
 
     return _embedded(directory, port, settings_text(overrides, settings), secure)
 
@@ -81,7 +81,7 @@ def embedded(
 def _embedded(
     directory: Path | str | None, port: int, overrides: dict[str, str], secure: bool
 ) -> Iterator[str | ClientAccess]:
-    from barnabas.local import in_thread
+    from barnabas.local import in_thread  # noqa: PLC0415 - keeps pytest quick
 
     with in_thread.embedded(directory=directory, port=port, overrides=overrides, secure=secure) as running:
         yield running.access or running.bootstrap
@@ -108,8 +108,8 @@ def kafka(
         directory: the directory for the data. By default a temporary one, which is removed at the end.
         kafka_version: a release of Apache Kafka to `pretend`.
     """
-    from barnabas.testing.arguments import at_least_one, new_topics, settings_text
-    from barnabas.testing.running import running_kafka
+    from barnabas.testing.arguments import at_least_one, new_topics, settings_text  # noqa: PLC0415 - keeps pytest quick
+    from barnabas.testing.running import running_kafka  # noqa: PLC0415 - keeps pytest quick
 
     at_least_one(brokers=brokers)
     return running_kafka(
@@ -138,8 +138,8 @@ def schema_registry(
     Raises:
         ClusterError: the registry did not start. The text says why.
     """
-    from barnabas.local.services.in_thread import service_in_thread
-    from barnabas.local.services.schema_registry import SchemaRegistry
+    from barnabas.local.services.in_thread import service_in_thread  # noqa: PLC0415 - keeps pytest quick
+    from barnabas.local.services.schema_registry import SchemaRegistry  # noqa: PLC0415 - keeps pytest quick
 
     return service_in_thread(SchemaRegistry(port, compatibility), bootstrap, security)
 
@@ -170,8 +170,8 @@ def cluster(
     Raises:
         ClusterError: a node did not start in time. The text has the node's own messages.
     """
-    from barnabas.testing.arguments import at_least_one, settings_text
-    from barnabas.testing.processes import start_cluster
+    from barnabas.testing.arguments import at_least_one, settings_text  # noqa: PLC0415 - keeps pytest quick
+    from barnabas.testing.processes import start_cluster  # noqa: PLC0415 - keeps pytest quick
 
     at_least_one(brokers=brokers, controllers=controllers)
     return start_cluster(

@@ -29,7 +29,7 @@ def settings_text(*given: Mapping[str, Any] | None) -> dict[str, str]:
 
 def new_topic(name: str, partitions: int = 1, replication_factor: int = -1, **settings: Any) -> NewTopic:
     """See `Kafka.create_topic`. The other clients' names for its arguments work too."""
-    from barnabas.client.admin_types import NewTopic
+    from barnabas.client.admin_types import NewTopic  # noqa: PLC0415 - 50 ms that `embedded` does not need
 
     partitions = settings.pop("num_partitions", partitions)
     in_dicts = [settings.pop(key, None) for key in ("config", "configs", "topic_configs", "settings")]

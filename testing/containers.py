@@ -21,6 +21,7 @@ from pathlib import Path
 from types import SimpleNamespace, TracebackType
 from typing import Any, Final, NamedTuple, Self
 
+from barnabas.local.in_thread import embedded
 from barnabas.testing import schema_registry
 from barnabas.testing.container_settings import HOST, container_settings, on_this_machine
 from barnabas.testing.errors import ClusterError
@@ -260,8 +261,6 @@ class WrappedContainer:
 
     def start(self) -> None:
         """Start the broker, unless it runs."""
-        from barnabas.local.in_thread import embedded
-
         if self.status == "running":
             return
         owner = self._owner

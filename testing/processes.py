@@ -217,7 +217,7 @@ def start_cluster(
 
 
 def _access(layout: Layout) -> ClientAccess:
-    from barnabas.local.secure.files import access_in  # imports all of cryptography
+    from barnabas.local.secure.files import access_in  # noqa: PLC0415 - needs the extra `security`
 
     return access_in(layout.security_directory, layout.bootstrap)
 

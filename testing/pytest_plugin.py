@@ -20,6 +20,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from barnabas.testing import cluster, embedded
+
 if TYPE_CHECKING:
     from barnabas.local.secure.access import ClientAccess
     from barnabas.testing.processes import Cluster
@@ -80,7 +82,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 @pytest.fixture(scope="session")
 def _barnabas_clusters(pytestconfig: pytest.Config) -> Iterator[SharedClusters]:
-    from barnabas.testing.shared import SharedClusters
+    from barnabas.testing.shared import SharedClusters  # noqa: PLC0415 - keeps pytest quick
 
     with SharedClusters(partial(_warn, pytestconfig)) as clusters:
         yield clusters
@@ -107,8 +109,6 @@ def _arguments(markers: Iterable[pytest.Mark]) -> dict[str, Any]:
 @pytest.fixture(scope="session")
 def barnabas_embedded() -> Iterator[str]:
     """The `bootstrap.servers` of one broker in this process."""
-    from barnabas.testing import embedded
-
     with embedded() as bootstrap:
         yield bootstrap
 
@@ -116,8 +116,6 @@ def barnabas_embedded() -> Iterator[str]:
 @pytest.fixture(scope="session")
 def barnabas_secure() -> Iterator[ClientAccess]:
     """The client settings for one broker in this process that uses TLS and requires a password."""
-    from barnabas.testing import embedded
-
     with embedded(secure=True) as access:
         print(*access.lines, sep="\n")
         yield access
@@ -126,7 +124,5 @@ def barnabas_secure() -> Iterator[ClientAccess]:
 @pytest.fixture(scope="session")
 def barnabas_cluster() -> Iterator[Cluster]:
     """One controller and one broker, each in its own process. Handles can kill, stop, start and pause them."""
-    from barnabas.testing import cluster
-
     with cluster(brokers=1, controllers=1) as running:
         yield running

@@ -21,7 +21,7 @@ from barnabas.local.services import SERVICES
 from barnabas.local.services.in_thread import service_in_thread
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.index import APIS
-from barnabas.testing import isolation
+from barnabas.testing import cluster, isolation
 from barnabas.testing.arguments import Topics, new_topic, new_topics, release_name
 from barnabas.testing.connections import POLL_SECONDS, Connections, wait_until
 from barnabas.testing.errors import ClusterError, NotRestored
@@ -370,14 +370,12 @@ def running_kafka(
     """See `barnabas.testing.kafka`."""
     with ExitStack() as stack:
         if brokers == 1:
-            from barnabas.local.in_thread import embedded
+            from barnabas.local.in_thread import embedded  # noqa: PLC0415 - 170 ms, only for one broker
 
             settings = {**CONTROLS, **overrides}
             nodes = stack.enter_context(embedded(directory=directory, port=0, overrides=settings, secure=secure))
             kafka = Kafka(nodes.bootstrap, [] if nodes.http is None else [nodes.http], access=nodes.access)
         else:
-            from barnabas.testing import cluster
-
             processes = stack.enter_context(
                 cluster(
                     brokers=brokers,

@@ -7,11 +7,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
+from typer.main import get_command
 
 from barnabas.cli.arguments.options import noun
 from barnabas.cli.completion.scripts import FILES, SCRIPTS
 from barnabas.cli.completion.words import Candidates, Kind, complete
 from barnabas.cli.connection.access import Access, Asked, profile_names, resolve
+from barnabas.cli.main import app as root
 
 if TYPE_CHECKING:
     from barnabas.client.admin import Admin
@@ -43,10 +45,6 @@ def fish() -> None:
 @app.command(hidden=True)
 def words(line: Annotated[list[str] | None, typer.Argument(metavar="WORD", show_default=False)] = None) -> None:
     """Print the candidates for the last word of a command line, each with a description."""
-    from typer.main import get_command
-
-    from barnabas.cli.main import app as root
-
     found = complete(get_command(root), line or [])
     if found.kind is Kind.FILE:
         typer.echo(FILES)
@@ -72,7 +70,7 @@ def _quietly(names: Callable[[], Iterable[str]]) -> Iterable[str]:
     try:
         return names()
     except (Exception, BaseExceptionGroup) as error:
-        from barnabas.cli.terminal.error_messages import explain
+        from barnabas.cli.terminal.error_messages import explain  # noqa: PLC0415 - 140 ms
 
         if explain(error) is None:
             raise
@@ -86,15 +84,15 @@ def _access(given: Mapping[str, str]) -> Access:
 
 
 def _subjects(given: Mapping[str, str]) -> list[str]:
-    from barnabas.cli.schema.session import with_registry
+    from barnabas.cli.schema.session import with_registry  # noqa: PLC0415 - 230 ms on each Tab
 
     return with_registry(given.get("registry"), _access(given), lambda client: client.subjects())
 
 
 def _ask(access: Access, kind: Kind) -> list[str]:
-    import trio
+    import trio  # noqa: PLC0415 - 120 ms on each Tab
 
-    from barnabas.cli.connection.session import with_admin
+    from barnabas.cli.connection.session import with_admin  # noqa: PLC0415 - 200 ms on each Tab
 
     async def ask(admin: Admin) -> list[str]:
         with trio.move_on_after(_PATIENCE):
@@ -106,7 +104,7 @@ def _ask(access: Access, kind: Kind) -> list[str]:
                 case Kind.TRANSACTIONAL_ID:
                     return [each.transactional_id for each in await admin.list_transactions()]
                 case Kind.BROKER:
-                    from barnabas.cli.cluster.config import EVERY_BROKER
+                    from barnabas.cli.cluster.config import EVERY_BROKER  # noqa: PLC0415 - 190 ms on each Tab
 
                     brokers = (await admin.describe_cluster()).brokers
                     return [EVERY_BROKER, *(str(broker.node.id) for broker in brokers)]

@@ -29,7 +29,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.cli.connection.local_cluster import find_local_cluster
 from barnabas.cli.failures import UsageError
+from barnabas.client.errors import ConfigurationError
 from barnabas.client.text_files import UnreadableText, read_text
+from barnabas.server.settings.provided_values import hidden
 
 if TYPE_CHECKING:
     from barnabas.client.security import SecuritySettings
@@ -208,8 +210,8 @@ def read_client_properties(path: Path) -> Settings:
     Settings for producers, consumers and the like are ignored. Security settings never are: see `security_properties`.
     For misspelt names, see `client_names`.
     """
-    from barnabas.cli.connection.property_names import bootstrap_of, check_names
-    from barnabas.server.settings.properties import read_properties
+    from barnabas.cli.connection.property_names import bootstrap_of, check_names  # noqa: PLC0415 - 20 ms
+    from barnabas.server.settings.properties import read_properties  # noqa: PLC0415 - 20 ms
 
     try:
         properties, malformed = read_properties(path)
@@ -235,7 +237,7 @@ def _resolved(path: Path, values: Mapping[str, str]) -> Mapping[str, str]:
     """The same values, with references to `config.providers` resolved."""
     if not values.get("config.providers"):
         return values
-    from barnabas.server.settings.config_providers import ConfigProviders
+    from barnabas.server.settings.config_providers import ConfigProviders  # noqa: PLC0415 - 20 ms
 
     try:
         providers = ConfigProviders(values)
@@ -247,9 +249,7 @@ def _resolved(path: Path, values: Mapping[str, str]) -> Mapping[str, str]:
 def _security(path: Path, values: Mapping[str, str]) -> SecuritySettings | None:
     if not any(name.startswith(_SECURITY) for name in values):
         return None
-    from barnabas.client.errors import ConfigurationError
-    from barnabas.client.properties.security import security_settings
-    from barnabas.server.settings.provided_values import hidden
+    from barnabas.client.properties.security import security_settings  # noqa: PLC0415 - 20 ms
 
     try:
         return security_settings(path, values)

@@ -18,7 +18,7 @@ from barnabas.local import control
 from barnabas.local.control import cluster_of, nodes_of
 from barnabas.local.discovery import other_directories
 from barnabas.local.errors import LayoutError
-from barnabas.local.layout import DEFAULT_NAME, SECURITY_FOLDER, Layout
+from barnabas.local.layout import DEFAULT_NAME, SECURITY_FOLDER, Layout, make_directory
 from barnabas.local.orders import OrderRefused, order
 from barnabas.local.probe import probe_statuses
 from barnabas.local.secure.protection import PASSWORD_FILE
@@ -87,8 +87,6 @@ def dev(
         raise typer.Exit(1) from None
     command = without_typer.dev_command(layout, restart=restart, fresh=fresh)
     if detach:
-        from barnabas.local.run import make_directory
-
         make_directory(layout.directory)
         raise typer.Exit(run_on(command, layout.directory / "dev.log"))
     without_typer.exec_program(command)
@@ -181,7 +179,7 @@ def move_leader(
     directory: Directory = DEFAULT_DIRECTORY,
 ) -> None:
     """Move a partition's leadership to another broker."""
-    from barnabas.local import leaders
+    from barnabas.local import leaders  # noqa: PLC0415 - 50 ms of each start
 
     topic, colon, number = topic.partition(":")
     if colon:
@@ -198,19 +196,19 @@ def move_coordinator(
     directory: Directory = DEFAULT_DIRECTORY,
 ) -> None:
     """Move a group to another coordinator."""
-    from barnabas.local import leaders
+    from barnabas.local import leaders  # noqa: PLC0415 - 50 ms of each start
 
     _move(directory, "move-coordinator", lambda admin: leaders.move_coordinator(admin, group, to))
 
 
 def _move(directory: Path, action: str, ask: Callable[[AsyncAdmin], Awaitable[int]]) -> None:
-    from barnabas.client.blocking import Admin
+    from barnabas.client.blocking import Admin  # noqa: PLC0415 - 190 ms of each start
 
     with _errors_of(action):
         cluster = cluster_of(directory)
         settings: Mapping[str, Any] = {}
         if cluster["secure"]:
-            from barnabas.local.secure.files import access_in  # imports all of cryptography
+            from barnabas.local.secure.files import access_in  # noqa: PLC0415 - needs the extra `security`
 
             settings = access_in(directory / SECURITY_FOLDER, cluster["bootstrap"]).barnabas
         with Admin(cluster["bootstrap"], **settings) as admin:

@@ -79,6 +79,6 @@ def _run(name: str, arguments: Sequence[str]) -> None:
     module, function = PROGRAMS[name]
     words = getattr(importlib.import_module(f"{_FOLDER}.{module}"), function)(arguments)
     if words is not None:
-        from barnabas.cli.main import main as barnabas
+        from barnabas.cli.main import main as barnabas  # noqa: PLC0415 - typer takes 70 ms
 
         barnabas(words)

@@ -12,6 +12,7 @@ from barnabas.cli.connection.access import Access
 from barnabas.cli.failures import UsageError
 from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.options import Options
+from barnabas.client.properties.security import security_settings
 from barnabas.server.settings.properties import read_properties
 
 Known = Mapping[str, tuple[str, Callable[[str], Any]]]
@@ -106,7 +107,5 @@ def client_of(
             raise UsageError(f"the property {name} is not supported; these are: {', '.join(known)}")
     access = access_of(found)
     if security := {name: text for name, text in given.items() if name.startswith(_SECURITY)}:
-        from barnabas.client.properties.security import security_settings
-
         access = replace(access, security=access.security | security_settings(Path("--command-property"), security))
     return access, settings

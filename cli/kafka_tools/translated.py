@@ -10,6 +10,11 @@ from pathlib import Path
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.kafka_tools.connection import access_words
 from barnabas.cli.kafka_tools.options import Options, option_words
+from barnabas.protocol.types import uuid_text
+from barnabas.server.settings.definitions import node_definitions
+from barnabas.server.settings.log_dirs import log_directories
+from barnabas.server.settings.settings import Settings
+from barnabas.server.settings.variables import kafka_variables
 
 
 def storage(arguments: Sequence[str]) -> list[str] | None:
@@ -42,10 +47,7 @@ def storage(arguments: Sequence[str]) -> list[str] | None:
 
 def _show_directories(config: Path) -> None:
     """Raises CommandError if a directory is not formatted. Scripts use that to decide whether to format."""
-    from barnabas.operations.backup.archive import owner_of
-    from barnabas.protocol.types import uuid_text
-    from barnabas.server.settings.log_dirs import log_directories
-    from barnabas.server.settings.settings import Settings
+    from barnabas.operations.backup.archive import owner_of  # noqa: PLC0415 - 95 ms
 
     settings = Settings.load(config, overrides=list(_settings_of_the_container()))
     owners = {directory: owner_of(Path(directory)) for directory in log_directories(settings)}
@@ -61,9 +63,6 @@ def _show_directories(config: Path) -> None:
 
 def _settings_of_the_container() -> Iterator[str]:
     """In a container, the settings are in variables. Apache Kafka's image writes them into the file first."""
-    from barnabas.server.settings.definitions import node_definitions
-    from barnabas.server.settings.variables import kafka_variables
-
     for name, text, variable in kafka_variables(os.environ):
         if name in node_definitions() and variable != "CLUSTER_ID":
             yield f"{name}={text}"

@@ -6,6 +6,7 @@ damaged file is read as far as possible. As in the nodes, a file's name determin
 
 from __future__ import annotations
 
+import json
 import mmap
 import re
 from collections.abc import Callable, Iterator, Mapping
@@ -301,8 +302,6 @@ def _clean_shutdown(data: bytes) -> Iterator[Entry]:
 
 
 def _quorum_state(data: bytes) -> Iterator[Entry]:
-    import json
-
     try:
         content = json.loads(data)
     except ValueError as error:

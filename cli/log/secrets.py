@@ -6,6 +6,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from barnabas.broker.dynamic_config import is_secret
 from barnabas.metadata.answered import without_password
 from barnabas.metadata.records import ConfigRecord, NoOpRecord, ResourceType, UserScramCredentialRecord
 from barnabas.server.settings.settings import HIDDEN
@@ -27,6 +28,4 @@ def shown_setting(resource_type: int, name: str, value: str) -> str:
     """The value, unless DescribeConfigs hides it too."""
     if resource_type != ResourceType.BROKER:
         return value
-    from barnabas.broker.dynamic_config import is_secret  # slow to import
-
     return HIDDEN if is_secret(name) else value

@@ -9,14 +9,20 @@ from __future__ import annotations
 import base64
 from collections.abc import Callable, Mapping
 from enum import Enum
+from importlib import import_module
 from typing import Any, Final
 
 import msgspec
 
+from barnabas.cli.log.secrets import without_secrets
+from barnabas.client.groups.subscriptions import decode_assignment
+from barnabas.metadata.records import MetadataRecordError, decode_record
+from barnabas.protocol import codec
 from barnabas.protocol.errors import MalformedMessage
 from barnabas.protocol.message import Message
 from barnabas.protocol.records.batch import ControlType, Record, control_type, end_txn_marker
 from barnabas.protocol.types import Buffer, uuid_text
+from barnabas.replicated.records import OFFSETS, TRANSACTIONS
 
 Fields = dict[str, Any]
 Reader = Callable[[Record], Fields]
@@ -52,24 +58,16 @@ def control(record: Record) -> Fields:
 
 
 def _control_value(kind: ControlType, value: Buffer) -> Any:
-    from importlib import import_module
-
-    from barnabas.protocol import codec
-
     module, _, name = _CONTROL_MESSAGES[kind].partition(".")
     message: type[Message] = getattr(import_module(f"barnabas.protocol.messages.{module}"), name)
     return readable(codec.decode(message, 0, value)[0])
 
 
 def _offsets(record: Record) -> Fields:
-    from barnabas.replicated.records import OFFSETS
-
     return _coordinator(record, OFFSETS.decode)
 
 
 def _transactions(record: Record) -> Fields:
-    from barnabas.replicated.records import TRANSACTIONS
-
     return _coordinator(record, TRANSACTIONS.decode)
 
 
@@ -92,8 +90,6 @@ def _pairs(group: Any, shown: Fields) -> list[tuple[Any, Fields]]:
 
 def _group_member(member: Any, shown: Fields) -> Fields:
     """A member with its assigned partitions, if they can be decoded."""
-    from barnabas.client.groups.subscriptions import decode_assignment
-
     try:
         places = sorted(decode_assignment(bytes(member.assignment)))
     except MalformedMessage:
@@ -102,9 +98,6 @@ def _group_member(member: Any, shown: Fields) -> Fields:
 
 
 def _metadata(record: Record) -> Fields:
-    from barnabas.cli.log.secrets import without_secrets
-    from barnabas.metadata.records import MetadataRecordError, decode_record
-
     try:
         found = decode_record(record.value or b"")
     except MetadataRecordError as error:

@@ -159,7 +159,7 @@ def _deserializer(schema: bool, registry: str | None, access: Access) -> RecordD
         if registry is not None:
             raise UsageError("--registry has no meaning without --schema")
         return None
-    from barnabas.cli.schema.records import json_deserializer
+    from barnabas.cli.schema.records import json_deserializer  # noqa: PLC0415 - 50 ms
 
     return json_deserializer(registry, access)
 

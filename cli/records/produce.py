@@ -136,7 +136,7 @@ def _serializer(schema: str | None, registry: str | None, access: Access) -> Top
         if registry is not None:
             raise UsageError("--registry has no meaning without --schema")
         return None
-    from barnabas.cli.schema.records import JsonSerializer
+    from barnabas.cli.schema.records import JsonSerializer  # noqa: PLC0415 - 50 ms
 
     return JsonSerializer(schema, registry, access)
 

@@ -34,7 +34,7 @@ def init(
     as_json: AsJson = False,
 ) -> None:
     """Create a certificate authority, certificates, and all files for a new cluster. Prints the next steps."""
-    from barnabas.cli.secure.hosts import make_files, parse_hosts
+    from barnabas.cli.secure.hosts import make_files, parse_hosts  # noqa: PLC0415 - needs the extra `security`
 
     nodes = parse_hosts(hosts)
     make_files(directory, nodes, user, config_directory=config_dir, data_directory=data_dir)
@@ -70,7 +70,7 @@ def renew_certificates(
     as_json: AsJson = False,
 ) -> None:
     """Make new certificates for hosts. Nodes use a new file at once, without a restart."""
-    from barnabas.cli.secure.hosts import parse_hosts, renew
+    from barnabas.cli.secure.hosts import parse_hosts, renew  # noqa: PLC0415 - needs the extra `security`
 
     files = {host.name: str(renew(directory, host)) for host in parse_hosts(hosts)}
     if as_json:

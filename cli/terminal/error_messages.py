@@ -22,6 +22,8 @@ from barnabas.client.network.connection import ConnectionLost
 from barnabas.local.errors import CertificateError
 from barnabas.operations.errors import InvalidInput, MovesInProgress, NothingCommitted, OperationError
 from barnabas.protocol.errors import ErrorCode
+from barnabas.server.failure import NodeFailure
+from barnabas.server.settings.settings import SettingsError
 
 # Advice for errors whose own text gives no advice.
 ADVICE: Final[Mapping[ErrorCode, str]] = {
@@ -121,9 +123,6 @@ def _with_advice(error: ClientError, code: ErrorCode) -> Failure:
 
 def _explain_node(error: BaseException) -> Failure | None:
     """Explain the errors that come from the nodes' code: settings and startup."""
-    from barnabas.server.failure import NodeFailure
-    from barnabas.server.settings.settings import SettingsError
-
     if isinstance(error, SettingsError):
         return Failure("\n".join(error.mistakes), EXIT_USAGE)
     if isinstance(error, NodeFailure):

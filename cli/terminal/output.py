@@ -133,7 +133,7 @@ def show_failures(outcomes: Iterable[object]) -> None:
     errors = [outcome for outcome in outcomes if isinstance(outcome, ClientError)]
     if not errors:
         return
-    from barnabas.cli.terminal.error_messages import explain
+    from barnabas.cli.terminal.error_messages import explain  # noqa: PLC0415 - 160 ms
 
     for error in errors:
         failure = explain(error)

@@ -24,8 +24,8 @@ def progress_bar(title: str, total: int, *, watched: bool) -> Iterator[Progress]
     if not watched:
         yield lambda done: None
         return
-    from rich.console import Console
-    from rich.progress import Progress as Bars
+    from rich.console import Console  # noqa: PLC0415 - rich takes 60 ms
+    from rich.progress import Progress as Bars  # noqa: PLC0415 - rich takes 60 ms
 
     step, due = max(total // _STEPS, 1), 0
     with Bars(console=Console(stderr=True), transient=True) as bars:

@@ -44,7 +44,7 @@ def top(
         if as_json:
             show_json(asdict(frame))
         else:
-            from barnabas.cli.top.view import draw, show
+            from barnabas.cli.top.view import draw, show  # noqa: PLC0415 - rich takes 40 ms
 
             show(draw(frame, None))
         return
@@ -86,11 +86,11 @@ async def _watch_until_q(admin: Admin, interval: float) -> None:
 
 async def _watch(admin: Admin, interval: float) -> None:
     """Draw until cancelled. The first snapshot must succeed. A later failure is shown, and the loop continues."""
-    from rich.console import Group
-    from rich.live import Live
-    from rich.text import Text
+    from rich.console import Group  # noqa: PLC0415 - rich takes 40 ms
+    from rich.live import Live  # noqa: PLC0415 - rich takes 40 ms
+    from rich.text import Text  # noqa: PLC0415 - rich takes 40 ms
 
-    from barnabas.cli.top.view import draw
+    from barnabas.cli.top.view import draw  # noqa: PLC0415 - rich takes 40 ms
 
     looks = _Looks()
     now: Snapshot = await looks.take(admin)

@@ -62,7 +62,7 @@ class ClientAccess:
     @property
     def aiokafka(self) -> dict[str, Any]:
         """`aiokafka.AIOKafkaProducer(**access.aiokafka)`."""
-        import ssl
+        import ssl  # noqa: PLC0415 - 15 ms, and pytest imports this module in every run
 
         return {
             "bootstrap_servers": self.bootstrap,

@@ -51,11 +51,11 @@ class SchemaRegistry(Service):
         }
 
     def program(self) -> Program:
-        from barnabas.registry.program import run
+        from barnabas.registry.program import run  # noqa: PLC0415 - only clusters with a registry load it
 
         return run
 
     async def serve(self, bootstrap: str, client: Mapping[str, Any], *, task_status: trio.TaskStatus[str]) -> None:
-        from barnabas.registry.program import serve_locally
+        from barnabas.registry.program import serve_locally  # noqa: PLC0415 - only clusters with a registry load it
 
         await serve_locally(bootstrap, client, self._port, self._compatibility, task_status)

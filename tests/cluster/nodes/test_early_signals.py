@@ -56,6 +56,13 @@ def test_while_another_program_takes_the_commands_place(layout: Layout) -> None:
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
 
 
+@pytest.mark.parametrize(("arguments", "code"), [(["KAFKA_NO_SUCH_SETTING=1"], 0), (["health"], 143)])
+def test_in_a_container(arguments: list[str], code: int) -> None:
+    """An interrupted health check must not count as healthy."""
+    done = run_with_waiting_signal(signal.SIGTERM, [sys.executable, "-m", "barnabas.cli.container", *arguments])
+    assert (done.returncode, done.stdout, done.stderr) == (code, "", "")
+
+
 def test_as_process_1(layout: Layout) -> None:
     """Which gets only those signals that it has a handler for."""
     alone = ["unshare", "--pid", "--fork", "--kill-child"]

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from barnabas.cli.container import defaults, settings_file
 from barnabas.cli.kafka_tools.command import PROGRAMS
+from barnabas.local.container import defaults, settings_file
 from barnabas.server.settings.roles import parts_of
 from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.node_checks import check_node

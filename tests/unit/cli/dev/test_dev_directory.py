@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from barnabas.local.run import make_directory
+from barnabas.local.layout import make_directory
 
 
 def ignored(directory: Path) -> bool:
