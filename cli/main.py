@@ -1,6 +1,6 @@
 """The root of the `barnabas` command.
 
-A noun's module is imported on demand, so that `barnabas dev` and the nodes do not pay for the table drawing and the
+A noun's module is imported on demand, so that `barnabas dev` and the nodes do not wait for the table drawing and the
 client that other commands use.
 """
 

@@ -1,8 +1,8 @@
 """Runs `barnabas dev`, a node or a registry in a process that has not imported typer.
 
-typer loads pydantic to parse a command line. Together they would keep 13 MB for as long as a node runs, a third of the
-node's own memory. So these commands parse their arguments, and then call `exec_program` to run this module instead. The
-process keeps its id and its descriptors.
+typer loads pydantic to parse a command line. With the two, a node needs 53 MB instead of 42 MB for as long as it runs.
+So these commands parse their arguments, and then call `exec_program` to run this module instead. The process keeps its
+id and its descriptors.
 """
 
 from __future__ import annotations
@@ -57,12 +57,7 @@ def main(arguments: Sequence[str]) -> NoReturn:
     """Run the program that one of these command lines names, and exit."""
     early_signals.heed(exit_code=0)
     program, given = arguments
-    run(program, json.loads(given))
-
-
-def run(program: str, arguments: Sequence[object]) -> NoReturn:
-    """Run `dev`, `node` or `registry` in this process, and exit."""
-    run_to_end("barnabas", lambda: sys.exit(_PROGRAMS[program](*arguments)))
+    run_to_end("barnabas", lambda: sys.exit(_PROGRAMS[program](*json.loads(given))))
 
 
 def _dev(layout: str, restart: bool, fresh: bool) -> int:
