@@ -291,7 +291,8 @@ class RecordBatch:
 
     def payload(self, max_bytes: int = DEFAULT_MAX_DECOMPRESSED) -> memoryview:
         """The records' bytes, decompressed into memory of their own if they were compressed."""
-        return decompress(self.compression, self.view[BATCH_OVERHEAD:], max_bytes)
+        body = self.view[BATCH_OVERHEAD:]
+        return decompress(self.compression, body, max_bytes) if self.attributes & COMPRESSION_MASK else body
 
     def records(self, max_bytes: int = DEFAULT_MAX_DECOMPRESSED) -> Iterator[Record]:
         """The records in order, as objects. See `columns`."""

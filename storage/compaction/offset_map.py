@@ -16,6 +16,7 @@ from typing import Final
 from barnabas.protocol.records.batch import RecordBatch
 
 _LONGEST_KEY: Final = 63
+_HASH_BYTES: Final = 64
 _SHORT_KEY: Final = 24
 _ENTRY_BYTES: Final = 160
 """The most that an entry takes in 64-bit CPython besides its key's bytes: 40 around those, 32 for the offset, and 88 in
@@ -52,7 +53,7 @@ class OffsetMap:
         Raises CorruptRecords.
         """
         for offsets, _, keys, _ in batch.outlines():
-            if min(offsets) >= start_offset and self._put_all(keys, offsets):
+            if batch.base_offset >= start_offset and self._put_all(keys, offsets):
                 continue
             for key, offset in zip(keys, offsets, strict=True):
                 if key is not None and offset >= start_offset and not self.put(key, offset):
@@ -60,10 +61,14 @@ class OffsetMap:
         return True
 
     def _put_all(self, keys: Sequence[bytes | None], offsets: Sequence[int]) -> bool:
-        """Like `put` for each key, but only if all are sure to fit."""
-        stored, longest = _stored(keys)
-        longest = max(longest, self._longest)
-        if None in keys or len(self._offsets) + len(keys) > self._capacity(longest):
+        """Like `put` for each key, but only if none is null or empty, and all are sure to fit."""
+        stored = list(filter(None, keys))
+        if len(stored) < len(keys):
+            return False
+        longest = max(self._longest, max(map(len, stored)))
+        if longest > _LONGEST_KEY:
+            stored, longest = list(map(_shortened, stored)), _HASH_BYTES
+        if len(self._offsets) + len(keys) > self._capacity(longest):
             return False
         self._offsets.update(zip(stored, offsets, strict=True))
         self._longest, self.latest_offset = longest, offsets[-1]
@@ -83,16 +88,10 @@ class OffsetMap:
 
     def get_all(self, keys: Sequence[bytes | None]) -> Iterator[int]:
         """The last known offset of each key, or -1."""
-        return map(self._offsets.get, _stored(keys)[0], repeat(-1))
-
-
-def _stored(keys: Sequence[bytes | None]) -> tuple[Sequence[bytes | None], int]:
-    """The keys as the map stores them, and the length of the longest."""
-    longest = max(map(len, filter(None, keys)), default=0)
-    if longest <= _LONGEST_KEY:
-        return keys, longest
-    return [key and _shortened(key) for key in keys], _LONGEST_KEY + 1
+        if self._longest == _HASH_BYTES:  # otherwise the map has no long key
+            keys = [key and _shortened(key) for key in keys]
+        return map(self._offsets.get, keys, repeat(-1))
 
 
 def _shortened(key: bytes) -> bytes:
-    return key if len(key) <= _LONGEST_KEY else blake2b(key, digest_size=_LONGEST_KEY + 1).digest()
+    return key if len(key) <= _LONGEST_KEY else blake2b(key, digest_size=_HASH_BYTES).digest()

@@ -84,7 +84,7 @@ class BatchFilter:
     ) -> bytearray:
         """For each record, whether it stays. Records after the last one that the map knows always do."""
         stays = bytearray(map(ge, offsets, self._map.get_all(keys)))
-        if None in keys or (expired and any(tombstones)):
+        if not all(keys) or (expired and any(tombstones)):
             for index, key in enumerate(keys):
                 if offsets[index] <= self._map.latest_offset and (key is None or (expired and tombstones[index])):
                     stays[index] = False

@@ -297,12 +297,12 @@ def _if_not_all_was_in_place(
 
 
 def _if_tombstones_go(
-    seen: Callable[[], None], call: Callable[..., Any], kept: Any, batch: Any, payload: Any, expired: bool
+    seen: Callable[[], None], call: Callable[..., Any], kept: Any, offsets: Any, keys: Any, tombstones: Any, over: bool
 ) -> Any:
-    chosen, tombstones = call(kept, batch, payload, expired)
-    if expired and len(chosen) < batch.records_count:
+    stays = call(kept, offsets, keys, tombstones, over)
+    if over and not all(stays):
         seen()
-    return chosen, tombstones
+    return stays
 
 
 def _if_offsets_are_dropped(
