@@ -10,6 +10,7 @@ from barnabas.protocol.kafka_releases import RELEASES
 from barnabas.testing import kafka
 from barnabas.testing.running import Kafka
 from tests.support.client.suite import checks
+from tests.support.tiers import sample
 
 CHECKS = checks()
 NEEDS = {
@@ -36,7 +37,7 @@ def running() -> Iterator[Kafka]:
         yield started
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", sample(RELEASES, every=5, rest=pytest.mark.proof))
 async def test_client(running: Kafka, release: str) -> None:
     running.pretend(release)
     for name, check in CHECKS.items():

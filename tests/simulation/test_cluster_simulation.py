@@ -6,11 +6,13 @@ import pytest
 
 from tests.simulation.run import run_seed
 from tests.simulation.scenario import Scenario
+from tests.support.tiers import sample
 
 SECONDS = 5.0
 
 
-@pytest.mark.parametrize("seed", [1, 23, 36])  # with many faults and rare paths for their time
+# These seeds have many faults and rare paths for their time.
+@pytest.mark.parametrize("seed", sample([1, 23, 36], every=3, rest=pytest.mark.long))
 def test_promises_hold_under_faults(seed: int) -> None:
     outcome = run_seed(seed, Scenario.drawn(seed, seconds=SECONDS))
     assert outcome.failure is None

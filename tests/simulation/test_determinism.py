@@ -20,6 +20,8 @@ from tests.simulation.run import Outcome, run_seed
 from tests.simulation.scenario import Scenario
 from tests.simulation.workloads.clients import FEATURES
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[2]
 SEEDS = (4, 19)
 SECONDS = 1.5

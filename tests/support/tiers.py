@@ -5,6 +5,7 @@ Every test has exactly one tier. It is `quick`, unless its folder or a marker sa
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
@@ -14,6 +15,11 @@ TIERS: Final = ("quick", "long", "interop", "hosts", "proof")
 _TESTS: Final = Path(__file__).parents[1]
 _FOLDERS: Final = ("interop", "hosts")
 """Each of these folders is the tier of that name."""
+
+
+def sample(values: Iterable[object], *, every: int, rest: pytest.MarkDecorator) -> list[object]:
+    """For `parametrize`: every n-th value, from the first on, stays in the test's tier. The others get the marker."""
+    return [pytest.param(value, marks=[rest] if index % every else []) for index, value in enumerate(values)]
 
 
 def tier_of(item: pytest.Item) -> str:

@@ -10,7 +10,11 @@ import pytest
 from tests.support.cli.dev_harness import SECONDS, Lines, eventually
 from tests.support.deploy.container import Container, missing
 
-pytestmark = [pytest.mark.cluster, pytest.mark.skipif((lacks := missing()) is not None, reason=str(lacks))]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.cluster,
+    pytest.mark.skipif((lacks := missing()) is not None, reason=str(lacks)),
+]
 
 PORT = "localhost:9092"
 AT = ["--bootstrap-server", PORT]

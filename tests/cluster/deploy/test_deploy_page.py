@@ -17,6 +17,7 @@ from barnabas.client.blocking import Admin, Consumer, Producer
 from barnabas.testing.processes import free_base_port
 from tests.support.cli.dev_harness import SECONDS
 from tests.support.deploy.deploy_page import DeployedHost, Unit
+from tests.support.tiers import sample
 
 pytestmark = pytest.mark.cluster
 
@@ -64,7 +65,10 @@ def a_producer_at_work(bootstrap: str) -> Iterator[list[int]]:
     assert not errors, errors
 
 
-@pytest.mark.parametrize("roles", [["broker,controller"], ["controller", "broker"]], ids="-".join)
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "roles", sample([["broker,controller"], ["controller", "broker"]], every=2, rest=pytest.mark.proof), ids="-".join
+)
 def test_the_page_starts_and_restarts_a_cluster(roles: list[str], tmp_path: Path) -> None:
     base_port = free_base_port(1, 1)
     hosts = [host(number, base_port, tmp_path) for number in HOSTS]

@@ -10,6 +10,7 @@ from tests.interop.comparison.case import Case, all_cases
 from tests.interop.comparison.conftest import GUARDED, both_sides
 from tests.interop.comparison.talk import Side
 from tests.interop.comparison.verdict import compare
+from tests.support.tiers import sample
 
 NEWEST = {case.name: case for case in all_cases()}
 
@@ -21,6 +22,6 @@ def guarded_sides(request: pytest.FixtureRequest) -> Iterator[list[Side]]:
     yield from both_sides(request, GUARDED)
 
 
-@pytest.mark.parametrize("case", NEWEST.values(), ids=str)
+@pytest.mark.parametrize("case", sample(NEWEST.values(), every=3, rest=pytest.mark.proof), ids=str)
 def test_answers_are_the_same(case: Case, guarded_sides: list[Side], request: pytest.FixtureRequest) -> None:
     compare(case, guarded_sides, request)

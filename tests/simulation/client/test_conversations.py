@@ -4,6 +4,8 @@ import pytest
 
 from tests.simulation.client.conversation import run_client_seed
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize("seed", [2, 3, 5, 6])
 def test_clients_keep_their_promises(seed):

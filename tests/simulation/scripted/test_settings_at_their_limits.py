@@ -18,6 +18,8 @@ from barnabas.server.settings.settings import SettingsError
 from tests.simulation.scripted.setting_life import live, mistakes, names_read
 from tests.support.nodes.setting_limits import boundary_values
 
+pytestmark = pytest.mark.long
+
 PLACES = {
     "advertised.listeners",
     "broker.id",

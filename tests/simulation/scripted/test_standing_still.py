@@ -6,6 +6,8 @@ import pytest
 
 from tests.simulation.scripted.standing_still import FENCED, PAUSE, outlast
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize("pause", [PAUSE, FENCED])
 @pytest.mark.parametrize("seed", range(3))

@@ -15,8 +15,7 @@ import socket
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Mapping, Sequence
 from functools import cache
 from pathlib import Path
 from types import TracebackType
@@ -25,35 +24,22 @@ from typing import IO, Any
 from tests.support.clusters.forking import NUMBER, REQUEST
 
 _PROGRAM = Path(__file__).with_name("forking.py")
-_UNTIL_THE_END = ExitStack()
-
-
-@contextmanager
-def forking(environment: Mapping[str, str] | None = None, *, many: bool = False) -> Iterator[socket.socket]:
-    """A process that forks others: pass this socket to `Process`. The environment may lead it to another release.
-
-    With `many`, it prepares for a few seconds longer, which pays off for hundreds of nodes.
-    """
-    ours, theirs = socket.socketpair()
-    with theirs:
-        command = [sys.executable, "-P", str(_PROGRAM), str(theirs.fileno()), *(["--many"] if many else [])]
-        process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, pass_fds=[theirs.fileno()])
-    with process, ours:
-        yield ours
 
 
 @cache
-def shared() -> socket.socket:
-    """The one that serves all tests of this process."""
-    atexit.register(_UNTIL_THE_END.close)
-    return _UNTIL_THE_END.enter_context(forking(many=True))
+def _forking() -> socket.socket:
+    """The way to the process that forks the others. It serves all tests of this process, and ends with them."""
+    ours, theirs = socket.socketpair()
+    with theirs:
+        command = [sys.executable, "-P", str(_PROGRAM), str(theirs.fileno())]
+        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, pass_fds=[theirs.fileno()])
+    atexit.register(process.wait)
+    atexit.register(ours.close)
+    return ours
 
 
 class Process:
-    """What tests use of `subprocess.Popen`, for `python -m barnabas.cli` and what it becomes. Pipes are text.
-
-    `by`: a socket from `forking`.
-    """
+    """What tests use of `subprocess.Popen`, for `python -m barnabas.cli` and what it becomes. Pipes are text."""
 
     def __init__(
         self,
@@ -64,7 +50,6 @@ class Process:
         stderr: int | IO[Any] = subprocess.DEVNULL,
         cwd: Path | None = None,
         env: Mapping[str, str] | None = None,
-        by: socket.socket | None = None,
     ) -> None:
         self.args = command
         self.returncode: int | None = None
@@ -74,7 +59,7 @@ class Process:
         self.stderr, errors = (None, os.dup(output)) if stderr == subprocess.STDOUT else _pipe(stderr, "r")
         descriptors = [given, output, errors, theirs.detach()]
         try:
-            socket.send_fds(by or shared(), [REQUEST], descriptors)
+            socket.send_fds(_forking(), [REQUEST], descriptors)
         finally:
             for descriptor in descriptors:
                 os.close(descriptor)

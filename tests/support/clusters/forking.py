@@ -1,10 +1,9 @@
-"""The process that forks others for `forked`: `forking.py DESCRIPTOR [--many]`."""
+"""The process that forks others for `forked`: `forking.py DESCRIPTOR`."""
 
 from __future__ import annotations
 
 import gc
 import importlib
-import importlib.util
 import json
 import os
 import pkgutil
@@ -13,7 +12,6 @@ import socket
 import struct
 import sys
 from contextlib import redirect_stdout, suppress
-from pathlib import Path
 from typing import Any, Final, NoReturn
 
 REQUEST: Final = b"f"
@@ -31,14 +29,11 @@ class _Becomes(BaseException):
 
 def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    is_previous = importlib.util.find_spec("barnabas.local") is None
-    cluster, node = ("cli.dev.run", "cli.node") if is_previous else ("local.run", "local.node")
-    for module in ("barnabas.cli.main", f"barnabas.{cluster}", "cryptography.x509"):
+    for module in ("barnabas.cli.main", "barnabas.local.run", "cryptography.x509"):
         importlib.import_module(module)
-    importlib.import_module(f"barnabas.{node}").preload()
+    importlib.import_module("barnabas.local.node").preload()
     _warm_up()
-    if "--many" in sys.argv:
-        _prepare_everything()
+    _prepare_everything()
     gc.collect()
     gc.freeze()  # what is there stays, and the memory of forked processes is shared for longer
     with socket.socket(fileno=int(sys.argv[1])) as requests:
@@ -71,12 +66,15 @@ def _prepare_everything() -> None:
     prepare = importlib.import_module("barnabas.protocol.codec").prepare
     for name, module in list(sys.modules.items()):
         for found in vars(module).values() if name.startswith("barnabas.") else ():
-            if isinstance(found, type) and found.__module__ == name:
-                _ = found.__init__  # a dataclass compiles its constructor on first access
-                if hasattr(found, "VERSIONS") and hasattr(found, "NAME"):
-                    first, last = found.VERSIONS
-                    for version in range(first, last + 1)[-_NEWEST_VERSIONS:]:
-                        prepare(found, version)
+            if (
+                isinstance(found, type)
+                and found.__module__ == name
+                and hasattr(found, "VERSIONS")
+                and hasattr(found, "NAME")
+            ):
+                first, last = found.VERSIONS
+                for version in range(first, last + 1)[-_NEWEST_VERSIONS:]:
+                    prepare(found, version)
 
 
 def _serve(requests: socket.socket) -> list[str]:
@@ -122,8 +120,6 @@ def _fork(*descriptors: int) -> list[str]:
 def _run(module: str, *arguments: str) -> None:
     """What `python -m MODULE ARGUMENTS` does, once it has imported everything."""
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    if importlib.util.find_spec("barnabas.local") is None:
-        _run_previous_release(module, *arguments)
     without_typer: Any = importlib.import_module("barnabas.cli.without_typer")
     without_typer.exec_program = _become
     sys.argv = [module, *arguments]
@@ -132,21 +128,6 @@ def _run(module: str, *arguments: str) -> None:
     if module == "barnabas.local":
         sys.exit(importlib.import_module("barnabas.local.__main__").main(arguments))
     without_typer.main(arguments)
-
-
-def _run_previous_release(module: str, *arguments: str) -> None:
-    """There, `cli.lean` does the work of `cli.without_typer`, and importing `early_signals` installs the handlers."""
-    lean: Any = importlib.import_module("barnabas.cli.lean")
-    sys.argv = [
-        str(Path(lean.__file__).with_name("__main__.py" if module == "barnabas.cli" else "lean.py")),
-        *arguments,
-    ]
-    if hasattr(lean, "early_signals"):  # not in 58406ff
-        importlib.reload(lean.early_signals)
-    if module == "barnabas.cli.lean":
-        sys.exit(lean.main(arguments))
-    lean.become = _become
-    importlib.import_module("barnabas.cli.main").main()
 
 
 def _become(command: list[str]) -> NoReturn:

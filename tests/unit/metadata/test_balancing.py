@@ -239,6 +239,7 @@ def test_fixed_partitions_count_but_stay() -> None:
     assert {move.key[1] for move in plan} == {3, 4, 5}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("change", ["none", "new broker", "drain", "skew"])
 def test_large_clusters(change: str) -> None:
     chance = random.Random(change)

@@ -109,11 +109,13 @@ def test_a_variable_chooses_the_twin(value, module):
 
 
 @pytest.mark.long
+@pytest.mark.long
 def test_the_sanitizers_find_nothing():
     done = fuzz(1, 500)
     assert done.stdout.endswith("500 seeds from 1 on passed\n"), done.stderr + done.stdout[-20:]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("right", "wrong", "report"),
     [

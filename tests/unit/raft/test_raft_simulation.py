@@ -14,6 +14,7 @@ from barnabas.raft.roles.leader import Leader
 from barnabas.raft.roles.role import Role
 from barnabas.raft.roles.unattached import Unattached
 from tests.support.raft.simulation import Faults, Simulation, Violation
+from tests.support.tiers import sample
 
 STORM = Faults(
     crash_every=0.1, longest_delay=0.05, longest_sync=0.02, leader_crashes=0.8, batches_a_fetch=1, power_loss=False
@@ -39,13 +40,13 @@ def run(seed: int, voters: int, faults: Faults | None = None, seconds: float = 6
     return simulation
 
 
-@pytest.mark.parametrize("group", range(6))
+@pytest.mark.parametrize("group", sample(range(6), every=3, rest=pytest.mark.long))
 def test_three_voters(group: int) -> None:
     for seed in range(group * 10, group * 10 + 10):
         run(seed, voters=3)
 
 
-@pytest.mark.parametrize("group", range(3))
+@pytest.mark.parametrize("group", sample(range(3), every=3, rest=pytest.mark.long))
 def test_five_voters(group: int) -> None:
     for seed in range(1000 + group * 5, 1000 + group * 5 + 5):
         run(seed, voters=5)

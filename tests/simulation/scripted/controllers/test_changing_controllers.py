@@ -6,6 +6,8 @@ import pytest
 
 from tests.simulation.scripted.controllers import changing_controllers
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize("seed", range(1, 4))
 def test_the_cluster_gets_over_every_change(seed: int) -> None:

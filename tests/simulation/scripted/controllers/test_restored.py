@@ -6,6 +6,8 @@ import pytest
 
 from tests.simulation.scripted.controllers.restored import run_restored
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize("seed", range(1, 4))
 def test_no_acknowledged_record_is_lost_with_the_controllers_memory(seed: int) -> None:

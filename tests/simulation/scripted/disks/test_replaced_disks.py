@@ -6,6 +6,8 @@ import pytest
 
 from tests.simulation.scripted.disks import replaced_disks
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize("seed", range(1, 4))
 def test_what_is_on_some_disk_is_led_and_what_is_on_none_is_not(seed: int) -> None:

@@ -15,6 +15,7 @@ def test_users_without_permissions_race_with_an_operator() -> None:
     intruder.run_seed(1)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("seed", "user"), list(enumerate(twin_clusters.USERS)))
 def test_clusters_that_differ_in_hidden_things_give_the_same_answers(seed: int, user: str) -> None:
     twin_clusters.run_seed(seed, user, draws=2)

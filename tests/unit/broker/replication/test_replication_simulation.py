@@ -16,11 +16,12 @@ from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.broker.partitions.partition import Partition
 from barnabas.broker.replication.replica_fetcher import FetchedPartition
 from tests.support.replication.simulation import Faults, run_seed
+from tests.support.tiers import sample
 
 ROUGH = Faults(alter_loss=0.8, cut_every=0.5, move_every=0.5, delay=0.002, metadata_delay=1.0)
 
 
-@pytest.mark.parametrize("first", range(0, 60, 10))
+@pytest.mark.parametrize("first", sample(range(0, 60, 10), every=6, rest=pytest.mark.long))
 def test_nothing_acknowledged_is_lost(first: int) -> None:
     acknowledged = 0
     for seed in range(first, first + 10):
