@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from barnabas.cli import confirmation
+from barnabas.cli.arguments import confirmation
 from barnabas.cli.balance.view import plan_facts, show_plan, summary
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.operating import operate

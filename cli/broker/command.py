@@ -6,12 +6,12 @@ from typing import Annotated
 
 import typer
 
+from barnabas.cli.arguments.confirmation import Yes, confirm
 from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.arguments.quantities import parse_bytes
 from barnabas.cli.balance.command import LOOK_SECONDS, Throttle, Wait, Watch
 from barnabas.cli.balance.moves import FirstStep, offer, with_errors
 from barnabas.cli.balance.view import move_facts
-from barnabas.cli.confirmation import Yes, confirm
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.operating import operate
 from barnabas.cli.connection.session import with_admin

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
+from barnabas.cli.arguments.confirmation import Yes, confirm
 from barnabas.cli.arguments.options import AsJson, noun
-from barnabas.cli.confirmation import Yes, confirm
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError, UsageError

@@ -8,10 +8,10 @@ from typing import Annotated, Any
 
 import typer
 
+from barnabas.cli.arguments.confirmation import Yes, confirm
 from barnabas.cli.arguments.durations import duration_text
 from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.cluster.voters import add_voter, remove_voter
-from barnabas.cli.confirmation import Yes, confirm
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import UsageError

@@ -11,8 +11,8 @@ from typing import Annotated, Any, Final
 
 import typer
 
+from barnabas.cli.arguments.confirmation import Yes, ask
 from barnabas.cli.arguments.options import noun
-from barnabas.cli.confirmation import Yes, ask
 from barnabas.cli.connection.operating import Printer
 from barnabas.cli.connection.session import in_trio
 from barnabas.cli.failures import EXIT_FAILED, UsageError

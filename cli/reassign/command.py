@@ -9,10 +9,10 @@ from typing import Annotated, Any
 
 import typer
 
+from barnabas.cli.arguments.confirmation import Yes, confirm
 from barnabas.cli.arguments.durations import duration_text
 from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.arguments.quantities import parse_bytes
-from barnabas.cli.confirmation import Yes, confirm
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.operating import operate
 from barnabas.cli.connection.session import with_admin

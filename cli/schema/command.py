@@ -7,8 +7,8 @@ from typing import Annotated
 
 import typer
 
+from barnabas.cli.arguments.confirmation import Yes, ask
 from barnabas.cli.arguments.options import AsJson, noun
-from barnabas.cli.confirmation import Yes, ask
 from barnabas.cli.connection.access import Access
 from barnabas.cli.failures import EXIT_FAILED, CommandError, UsageError
 from barnabas.cli.schema import view

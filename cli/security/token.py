@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from barnabas.cli.arguments.confirmation import Yes, confirm
 from barnabas.cli.arguments.durations import parse_duration
 from barnabas.cli.arguments.options import AsJson, noun
-from barnabas.cli.confirmation import Yes, confirm
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError

@@ -8,8 +8,8 @@ from typing import Annotated, Any
 
 import typer
 
+from barnabas.cli.arguments.confirmation import Yes, confirm, named
 from barnabas.cli.arguments.options import AsJson, noun, parse_assignment, parse_changes, parse_pairs, parse_places
-from barnabas.cli.confirmation import Yes, confirm, named
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import UsageError

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from barnabas.cli.confirmation import ask
+from barnabas.cli.arguments.confirmation import ask
 from barnabas.cli.terminal.output import error_json, show_failures, show_json, show_table
 from barnabas.operations.trim import Trim
 

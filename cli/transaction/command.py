@@ -8,9 +8,9 @@ from typing import Annotated
 
 import typer
 
+from barnabas.cli.arguments.confirmation import Yes, confirm, named
 from barnabas.cli.arguments.durations import parse_duration
 from barnabas.cli.arguments.options import AsJson, noun, parse_places
-from barnabas.cli.confirmation import Yes, confirm, named
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError, UsageError

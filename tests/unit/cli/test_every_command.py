@@ -57,7 +57,7 @@ def test_harmful_commands_ask_before_they_connect(
     admin.broken = ClientError("it has connected")
     words = [*line.split(), "--bootstrap", "b:1"]
     assert run(*words).err == "barnabas: it has connected\n", "a script is not asked"
-    monkeypatch.setattr("barnabas.cli.confirmation.at_terminal", lambda: True)
+    monkeypatch.setattr("barnabas.cli.arguments.confirmation.at_terminal", lambda: True)
     for answer in (b"n\n", b"\n", b""):
         refused = run(*words, stdin=answer)
         assert (refused.code, "cluster at b:1?" in refused.err, "connected" in refused.err) == (1, True, False)

@@ -114,7 +114,7 @@ def test_the_plan_is_shown_before_anything_moves(run: Run, cluster: Movable, tmp
 
 
 def test_the_question(run: Run, cluster: Movable, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("barnabas.cli.confirmation.at_terminal", lambda: True)
+    monkeypatch.setattr("barnabas.cli.arguments.confirmation.at_terminal", lambda: True)
     cluster.add("t", *[partition(1, 2)] * 8)
     refused = run("balance", "--watch", "0", stdin=b"n\n")
     assert (refused.code, refused.err.endswith("barnabas: nothing was moved\n"), cluster.calls) == (1, True, [])
@@ -133,7 +133,7 @@ def test_add_lifts_a_cordon_only_after_a_yes(
     cluster.calls.clear()
     add = ("broker", "add", "4", "--watch", "0")
     assert (run(*add).code, run(*add, "--json").code, cluster.calls) == (0, 0, [])
-    monkeypatch.setattr("barnabas.cli.confirmation.at_terminal", lambda: True)
+    monkeypatch.setattr("barnabas.cli.arguments.confirmation.at_terminal", lambda: True)
     assert (run(*add, stdin=b"n\n").code, cluster.calls) == (1, [])
     assert "takes new replicas again" in run(*add, stdin=b"y\n").err
     assert cluster.calls[0][:3] == ("configs", BROKER, {"4": {"cordoned.log.dirs": None}})

@@ -57,7 +57,7 @@ def test_a_deletion_is_asked_about(run: Run, monkeypatch: pytest.MonkeyPatch, tm
     schema = tmp_path / "a.avsc"
     schema.write_text('"int"')
     assert run("schema", "register", "a", str(schema)).code == 0
-    monkeypatch.setattr("barnabas.cli.confirmation.at_terminal", lambda: True)
+    monkeypatch.setattr("barnabas.cli.arguments.confirmation.at_terminal", lambda: True)
     refused = run("schema", "delete", "a", "--permanent", stdin=b"n\n")
     assert "Delete a, for good?" in refused.err
     assert refused.err.endswith("barnabas: nothing was deleted\n")

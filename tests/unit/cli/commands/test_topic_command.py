@@ -178,7 +178,7 @@ def test_trim_asks_at_a_terminal(run: Run, monkeypatch: pytest.MonkeyPatch) -> N
     admin = FakeGroups()
     admin.add("t", partition(1), partition(1))
     monkeypatch.setattr("barnabas.cli.connection.session.Admin", admin)
-    monkeypatch.setattr("barnabas.cli.confirmation.at_terminal", lambda: True)
+    monkeypatch.setattr("barnabas.cli.arguments.confirmation.at_terminal", lambda: True)
     refused = run("topic", "trim", "t:1", "--to-offset", "40", stdin=b"n\n")
     assert (refused.code, admin.calls) == (1, [])
     assert "30 offsets of 1 partition" in refused.err
