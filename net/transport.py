@@ -155,13 +155,17 @@ class SocketTransport:
                 await self.wait_readable()
 
     def send_nowait(self, parts: Sequence[Part]) -> int:
-        index, count = 0, len(parts)
-        if count == 1 and not isinstance(only := parts[0], FileSlice):
-            try:
-                return self._socket.send(only)
-            except BlockingIOError:
-                return 0
+        for part in parts:
+            if isinstance(part, FileSlice):
+                return self._send_runs(parts)
+        if len(parts) > _IOV_MAX:
+            return self._send_runs(parts)
+        return self._send_buffers(cast("Sequence[bytes]", parts), more=False) if parts else 0
+
+    def _send_runs(self, parts: Sequence[Part]) -> int:
+        """Send each file's slice, and each run of buffers, with a call of its own."""
         taken = 0
+        index, count = 0, len(parts)
         while index < count:
             start = index
             while index < count and index - start < _IOV_MAX and not isinstance(parts[index], FileSlice):

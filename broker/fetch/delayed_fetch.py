@@ -18,6 +18,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, Protocol
 
+import msgspec
+
 from barnabas.broker.fetch.fetch_session import FetchContext, SessionPartition, TopicKey
 from barnabas.broker.fetch.replication_throttle import later
 from barnabas.broker.fetch.whole_batches import whole_batches
@@ -94,6 +96,7 @@ class FetchParams:
     """The values of a request that concern all of its partitions."""
 
     __slots__ = (
+        "from_follower",
         "leader_only",
         "max_bytes",
         "max_wait",
@@ -126,6 +129,7 @@ class FetchParams:
         self.max_bytes = max_bytes
         self.min_bytes = min(min_bytes, max_bytes)
         self.replica_id = replica_id
+        self.from_follower = replica_id >= 0
         self.replica_epoch = replica_epoch
         self.read_committed = read_committed
         self.rack = rack
@@ -135,23 +139,16 @@ class FetchParams:
         # Followers serve consumers since v11, in which the answer can name them. Replicas copy only from the leader.
         self.leader_only = replica_id >= 0 or version < 11
 
-    @property
-    def from_follower(self) -> bool:
-        return self.replica_id >= 0
 
-
-class _Look:
+class _Look(msgspec.Struct):
     """The result of checking one partition."""
 
-    __slots__ = ("asked", "data", "is_held_back", "quiet", "records", "urgent")
-
-    def __init__(self, asked: SessionPartition, data: PartitionData) -> None:
-        self.asked = asked
-        self.data = data
-        self.records: LogSlice | None = None
-        self.quiet = False
-        self.urgent = False
-        self.is_held_back = False
+    asked: SessionPartition
+    data: PartitionData
+    records: LogSlice | None = None
+    quiet: bool = False
+    urgent: bool = False
+    is_held_back: bool = False
 
 
 class PendingFetch:
@@ -300,7 +297,7 @@ class PendingFetch:
     def _look_at(self, partition: Partition, asked: SessionPartition, look: _Look, max_bytes: int, first: bool) -> None:
         params, data = self._params, look.data
         partition.check(asked.current_leader_epoch, leader_only=params.leader_only)
-        if not params.from_follower and params.version >= 11 and partition.leader is not None:
+        if params.rack and not params.leader_only and partition.leader is not None:
             preferred = self._host.preferred_replica(partition, params.rack, asked.fetch_offset)
             if preferred is not None:
                 self._describe(partition, look)
@@ -330,7 +327,7 @@ class PendingFetch:
         self._describe(partition, look)
         if params.from_follower and log.log_start_offset > max(asked.log_start_offset, asked.told_log_start_offset):
             self._urgent = True  # a client may wait until all replicas have deleted records
-        if (throttle := self._limit(partition)) is not None:
+        if params.from_follower and (throttle := self._limit(partition)) is not None:
             self._slow_down(asked, look, max_bytes, throttle)
         look.quiet = offset >= limit or look.is_held_back
         if offset >= limit:

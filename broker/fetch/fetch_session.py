@@ -19,7 +19,7 @@ A fetch without a session uses the same class for one request, and so does the f
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final, Protocol
 
 from pyroaring import BitMap
@@ -226,10 +226,10 @@ class FetchSession:
             partition.named = True
             self.news.add(partition.place)
 
-    def to_look_at(self) -> Iterator[SessionPartition]:
+    def to_look_at(self) -> list[SessionPartition]:
         """The partitions to check, the longest waiting first. The set may change while the caller iterates."""
         by_place = self._by_place
-        return (by_place[place] for place in list(self.news))
+        return [by_place[place] for place in self.news]
 
     def tell(
         self,

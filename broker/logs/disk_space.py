@@ -100,6 +100,10 @@ class DiskSpace:
 
     def may_write(self, disk: Disk, size: int, *, by_client: bool = False) -> bool:
         """Whether this many bytes may be written now. If so, they are counted as written."""
+        room = self._rooms.get(disk.directory)
+        if room is not None and not room.must_look(size, self._clock(), by_client=by_client):
+            room.wrote(size)
+            return True
         fits = self.has_room(disk, size, by_client=by_client)
         if fits:
             self._rooms[disk.directory].wrote(size)

@@ -85,9 +85,11 @@ class LeaderRole:
         "_brokers",
         "_lag_max",
         "_maximal",
+        "_min_insync_replicas",
         "acked_end_offset",
         "adding_replicas",
         "broker_id",
+        "effective_min_isr",
         "elr",
         "end_offset",
         "epoch_start_offset",
@@ -97,7 +99,6 @@ class LeaderRole:
         "isr",
         "leader_epoch",
         "lost_replicas",
-        "min_insync_replicas",
         "partition_epoch",
         "replicas",
         "start_offset",
@@ -110,7 +111,6 @@ class LeaderRole:
         self.broker_id: Final = broker_id
         self._brokers = brokers
         self._lag_max = lag_max
-        self.min_insync_replicas = min_insync_replicas
         self.high_watermark = high_watermark
         self.start_offset = 0
         self.end_offset = 0
@@ -125,6 +125,7 @@ class LeaderRole:
         self.lost_replicas: frozenset[int] = frozenset()
         self.elr: tuple[int, ...] = ()
         self.followers: dict[int, FollowerProgress] = {}
+        self.require_in_sync(min_insync_replicas)
         self.isr = Isr(frozenset())
         self._maximal: frozenset[int] = frozenset()
 
@@ -161,6 +162,7 @@ class LeaderRole:
             for broker_id in state.replicas
             if broker_id != self.broker_id
         }
+        self.require_in_sync(self._min_insync_replicas)
         if state.partition_epoch > self.partition_epoch:
             # If the epoch is the same, the controller's answer has already reported this, and a newer change may be
             # under way. Forgetting that change would drop its new member from the maximal ISR while the controller may
@@ -268,10 +270,10 @@ class LeaderRole:
 
     # The ISR
 
-    @property
-    def effective_min_isr(self) -> int:
-        """`min.insync.replicas`, capped by the number of replicas."""
-        return min(self.min_insync_replicas, len(self.followers) + 1)
+    def require_in_sync(self, min_insync_replicas: int) -> None:
+        """Set `min.insync.replicas`. `effective_min_isr` is that, capped by the number of replicas."""
+        self._min_insync_replicas = min_insync_replicas
+        self.effective_min_isr = min(min_insync_replicas, len(self.followers) + 1)
 
     @property
     def is_under_min_isr(self) -> bool:

@@ -173,6 +173,8 @@ class Partition:
     def last_stable_offset(self) -> int:
         """The end of the records that read_committed consumers can read."""
         high_watermark, unstable = self.high_watermark, self.log.producers.unstable
+        if unstable.first is None:
+            return high_watermark
         unstable.replicated(high_watermark)
         first = unstable.first
         return high_watermark if first is None else min(max(first, self.log.log_start_offset), high_watermark)
@@ -185,7 +187,7 @@ class Partition:
         self.rules = ProduceRules.of(config, full=self.rules.full)
         self.syncs = config.flush_messages == 1
         if self.leader is not None:
-            self.leader.min_insync_replicas = config.min_insync_replicas
+            self.leader.require_in_sync(config.min_insync_replicas)
 
     def heed_configuration(self, now: float) -> None:
         """Commit and acknowledge the records that the new configuration allows."""
@@ -536,8 +538,9 @@ class Partition:
         return len(self._high_watermark_watchers) + len(self._end_watchers)
 
     def _high_watermark_moved(self) -> None:
-        self.log.producers.unstable.replicated(self.high_watermark)
-        role = self.leader
+        role, unstable = self.leader, self.log.producers.unstable
+        if unstable.first is not None:
+            unstable.replicated(self.high_watermark)
         if role is not None and self._waiting:
             waiting, high_watermark, error = self._waiting, role.high_watermark, self.error_after_append()
             while waiting and waiting[0].offset <= high_watermark:

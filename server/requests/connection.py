@@ -105,6 +105,7 @@ class Connection:
         "_unmute_timer",
         "_writing",
         "active_at",
+        "clock",
         "close_reason",
         "closed",
         "has_paused",
@@ -145,7 +146,9 @@ class Connection:
         self._frames = FrameReader(most if context.logins is None else min(most, context.logins.max_bytes))
         self._pipeline = Pipeline(limits.max_in_flight, limits.max_queued_bytes)
         self._close_hooks: list[Callable[[Connection], None]] = []
-        self.active_at = trio.current_time()
+        self.clock: Final = trio.lowlevel.current_clock().current_time
+        """Like `trio.current_time`, but at a third of the cost."""
+        self.active_at = self.clock()
         """When bytes were last received or sent."""
         self._idle_timer: Timer = context.timers.call_at(self.active_at + limits.max_idle, self._check_idle)
         self._begun_at = inf  # when the reader began a request that is still incomplete
@@ -224,6 +227,10 @@ class Connection:
             if requests >= _BEFORE_YIELD_REQUESTS or size >= _BEFORE_YIELD_BYTES:
                 requests = size = 0
                 await trio.lowlevel.checkpoint()
+            if frames.drained and not frames.frames:
+                frames.drained = False
+                requests = size = 0
+                await transport.wait_readable()
             if not self._pipeline.may_read:
                 await self._wait_for_room()
                 continue
@@ -237,11 +244,6 @@ class Connection:
                 await memory.take(size_of_request)
                 self._held = size_of_request
                 continue
-            if frames.drained:
-                frames.drained = False
-                requests = size = 0
-                await transport.wait_readable()
-                continue
             try:
                 count = frames.receive_nowait(transport)
             except BlockingIOError:
@@ -252,7 +254,7 @@ class Connection:
                 while frames.frames and not self.closed:  # these requests came before it
                     self._handle_frames(1)
                 raise
-            self.active_at = trio.current_time()
+            self.active_at = self.clock()
             if frames.target is None:
                 self._begun_at = inf
             elif self._begun_at == inf:
@@ -353,7 +355,7 @@ class Connection:
             parts = queue.head()
             count = self._transport.send_nowait(parts)
             pipeline.sent(count)
-            self.active_at = trio.current_time()
+            self.active_at = self.clock()
             if queue.size and count < sum(map(len, parts)):
                 return
 

@@ -120,7 +120,7 @@ class Request(Slot, Generic[M]):
         connection.complete(self, parts)
         statistics = self.api.statistics
         statistics.bytes_out += self.size
-        statistics.latency.observe(trio.current_time() - self.received_at)
+        statistics.latency.observe(connection.clock() - self.received_at)
 
     def amend(self, change: Callable[[Any], None]) -> None:
         """Let `change` complete the answer before it is sent."""

@@ -337,7 +337,7 @@ class PartitionLog:
         return (
             unflushed >= self.config.flush_messages
             or now_ms - self.last_flush_ms >= self.config.flush_ms
-            or self.active.base_offset > self.recovery_point
+            or self._segments[-1].base_offset > self.recovery_point
         )
 
     def prepare_flush(self) -> Flush | None:

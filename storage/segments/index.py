@@ -10,10 +10,16 @@ batch at the position it finds. The files are opened on first use.
 
 from __future__ import annotations
 
+import sys
+from array import array
+from bisect import bisect_right
 from struct import Struct
+from typing import Final
 
 from barnabas.protocol.records.batch import NO_TIMESTAMP
 from barnabas.storage.disk.disk import Disk, File
+
+_PAGE_ENTRIES: Final = 512
 
 
 class CorruptIndex(Exception):
@@ -130,7 +136,7 @@ class FileIndex:
 class OffsetIndex(FileIndex):
     """`.index`: the positions of some batches."""
 
-    __slots__ = ("last_offset",)
+    __slots__ = ("_page", "last_offset")
 
     ENTRY = Struct(">ii")
 
@@ -138,9 +144,14 @@ class OffsetIndex(FileIndex):
         super().__init__(disk, path, base_offset, file_bytes)
         self.last_offset = -1
         """The last offset in the newest entry. Only kept while the segment is written to."""
+        self._page: tuple[array[int], array[int]] | None = None
+        """Relative offsets and positions of the entries from the last search on. A reader of old records mostly needs
+        these next.
+        """
 
     def is_full(self, max_bytes: int) -> bool:
-        return len(self) >= max_bytes // self.ENTRY.size
+        size = self.ENTRY.size
+        return self._written + len(self._pending) // size >= max_bytes // size
 
     def append(self, last_offset: int, position: int) -> None:
         """The batch that ends at `last_offset` starts at `position`."""
@@ -150,11 +161,42 @@ class OffsetIndex(FileIndex):
 
     def lookup(self, offset: int) -> int:
         """The position of the last indexed batch that ends at `offset` or before, or 0 if there is none."""
-        slot = self._floor(offset - self.base_offset, 0)
-        return self.entry(slot)[1] if slot >= 0 else 0
+        relative = offset - self.base_offset
+        if self._page is not None:
+            offsets, positions = self._page
+            if offsets[0] <= relative < offsets[-1]:
+                return positions[bisect_right(offsets, relative) - 1]
+        slot = self._floor(relative, 0)
+        if slot < 0:
+            return 0
+        self._page = self._read_page(slot)
+        return self.entry(slot)[1]
+
+    def _read_page(self, first: int) -> tuple[array[int], array[int]] | None:
+        size = self.ENTRY.size
+        if first < self._written:
+            count = min(_PAGE_ENTRIES, self._written - first)
+            data = bytes(self._open().read(first * size, count * size))
+        else:
+            start = (first - self._written) * size
+            data = bytes(self._pending[start : start + _PAGE_ENTRIES * size])
+        numbers = array("i", data[: len(data) - len(data) % size])
+        if sys.byteorder == "little":
+            numbers.byteswap()
+        return (numbers[0::2], numbers[1::2]) if numbers else None
+
+    def _keep(self, count: int) -> None:
+        self._page = None
+        super()._keep(count)
+
+    def release(self) -> None:
+        """Close the file. The next use opens it again."""
+        self._page = None
+        super().release()
 
     def clear(self) -> None:
         """Start with an empty index, even if the file is damaged or missing."""
+        self._page = None
         super().clear()
         self.last_offset = -1
 
@@ -200,7 +242,8 @@ class TimeIndex(FileIndex):
 
     def is_full(self, max_bytes: int) -> bool:
         """Whether there is room only for the final entry, which is added when the segment is complete."""
-        return len(self) >= max_bytes // self.ENTRY.size - 1
+        size = self.ENTRY.size
+        return self._written + len(self._pending) // size >= max_bytes // size - 1
 
     def append(self, timestamp: int, offset: int) -> None:
         """The largest timestamp up to `offset` is `timestamp`. Has no effect unless it has grown."""

@@ -212,9 +212,11 @@ class Segment:
             return True
         if not self.size:
             return False
-        first = self.read_first_timestamp()
+        first = self.first_timestamp
+        if first is None:
+            first = self.read_first_timestamp()
         waited = max_timestamp - first if first >= 0 else now_ms - self.created_ms
-        if waited > config.max_segment_ms - self.jitter_ms(config):
+        if waited > config.max_segment_ms - (self.jitter_ms(config) if config.segment_jitter_ms else 0):
             return True
         most = config.segment_index_bytes
         return self.offset_index.is_full(most) or self.time_index.is_full(most)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+
+import msgspec
 
 from barnabas.protocol.records.batch import RecordBatch
 from barnabas.storage.disk.disk import LogSlice
@@ -12,7 +13,7 @@ from barnabas.storage.segments.segment import Segment
 from barnabas.storage.segments.transaction_index import AbortedTransaction
 
 
-class Place(NamedTuple):
+class Place(msgspec.Struct, frozen=True):
     """The place of a batch."""
 
     number: int
@@ -71,6 +72,8 @@ class SegmentList(list[Segment]):
         the index.
         """
         number = self.number_of(offset)
+        if not any(len(segment.transaction_index) for segment in self[number:]):
+            return []
         while number + 1 < len(self) and self[number].log_path != records.file.path:
             number += 1
         upper_bound = self[number].offset_index.upper_bound(records.offset + records.size)

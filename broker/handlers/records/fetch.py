@@ -8,7 +8,8 @@ v18: the follower's high watermark. This broker uses neither of the last two.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.fetch.delayed_fetch import FetchParams, PendingFetch
@@ -67,20 +68,20 @@ class FetchHandler:
 
     def handle(self, request: Request[FetchRequest]) -> None:
         """Answer now, when there is enough data, or when the wait times out."""
-        manager, topics = self._manager, request.body.topics
+        manager, topics, version = self._manager, request.body.topics, request.header.api_version
         if topics and topics[0].topic_id == METADATA_TOPIC_UUID and self._metadata_log(request):
             return
         try:
-            context = open_context(manager.sessions, request.body, request.version, manager.clock(), request.subject)
+            context = open_context(manager.sessions, request.body, version, manager.clock(), request.subject)
         except WireError as error:
             request.reply(FetchResponse(error_code=error.code))
             return
-        params = read_params(request.body, request.version, self._max_bytes)
+        params = read_params(request.body, version, self._max_bytes)
         if request.subject is not None and not params.from_follower:
             self._check_rights(request, context, params)
         if not params.from_follower:
             params.quota = self._quota_of(request)
-        PendingFetch(manager, context, params, lambda response: self._reply(request, params, response)).start()
+        PendingFetch(manager, context, params, partial(self._reply, request, params)).start()
 
     def _check_rights(self, request: Request[FetchRequest], context: FetchContext, params: FetchParams) -> None:
         """Permissions are checked again whenever a topic's records are, because they may be revoked during the wait."""
@@ -124,17 +125,11 @@ def open_context(
     if epoch == INITIAL_EPOCH and subject is not None and not privileged:
         epoch = epoch if subject.may_any(AclOperation.READ, AclResource.TOPIC) else _NO_SESSION_EPOCH
 
-    def key(topic: FetchRequest.FetchTopic | FetchRequest.ForgottenTopic) -> TopicKey:
-        return topic.topic_id if by_id else topic.topic
-
-    def wanted() -> Iterator[tuple[TopicKey, list[FetchRequest.FetchPartition]]]:
-        return ((key(topic), topic.partitions) for topic in body.topics)
-
     return sessions.open(
         body.session_id if has_session else 0,
         epoch,
-        wanted(),
-        ((key(topic), topic.partitions) for topic in body.forgotten_topics_data),
+        [(topic.topic_id if by_id else topic.topic, topic.partitions) for topic in body.topics],
+        [(topic.topic_id if by_id else topic.topic, topic.partitions) for topic in body.forgotten_topics_data],
         uses_topic_ids=by_id,
         privileged=privileged,
         now=now,

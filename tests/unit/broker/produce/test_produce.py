@@ -280,7 +280,7 @@ def test_too_few_in_sync_replicas_are_noticed_after(broker: BrokerHarness) -> No
     catch_up(broker, 2, 1)
     role = broker.partition().leader
     assert role is not None
-    role.min_insync_replicas = 3
+    role.require_in_sync(3)
     role._maximal = frozenset({1, 2})
     role.high_watermark = 2
     broker.partition()._high_watermark_moved()
