@@ -204,7 +204,7 @@ class BrokerContext:
             metadata=self.cache,
             logs=self.directories.logs,
             log_config=self.config_view.log_config,
-            clock=trio.current_time,
+            clock=trio.lowlevel.current_clock().current_time,  # every request reads it, and this is the cheapest way
             wall_clock_ms=self.environment.clock_ms,
             timers=self.timers,
             background=self.background,

@@ -25,6 +25,8 @@ _LENGTH: Final = Struct(">i")
 _LAZY_ABOVE: Final = 1_250_000
 _SCRATCH_BYTES: Final = 128 * 1024
 """Enough for the five batches of 16 KiB that a producer has under way."""
+_LARGE_BYTES: Final = 64 * 1024
+_AFTER_LARGE_BYTES: Final = 4096
 
 
 class _Scratch(threading.local):
@@ -56,7 +58,7 @@ class NoMemoryForFrame(OSError):
 class FrameReader:
     """Bytes in, frames out. A frame is a writable memoryview of a buffer of its own, without the length."""
 
-    __slots__ = ("_head", "_received", "drained", "frames", "max_bytes", "target")
+    __slots__ = ("_head", "_last_begun", "_received", "drained", "frames", "max_bytes", "target")
 
     def __init__(self, max_bytes: int) -> None:
         self.frames: deque[memoryview] = deque()
@@ -67,6 +69,7 @@ class FrameReader:
         """Whether the last call read all available bytes. If so, the next call needs no system call."""
         self._received: memoryview | None = None
         self._head = b""
+        self._last_begun = 0  # the size of the last frame, if it was not whole in the scratch buffer
         self.max_bytes = max_bytes
         """The longest frame that is accepted."""
 
@@ -77,7 +80,7 @@ class FrameReader:
             self._head = b""
         position, end = 0, len(data)
         while end - position >= 4:
-            size = _LENGTH.unpack_from(data, position)[0]
+            (size,) = _LENGTH.unpack_from(data, position)
             position += 4
             if not 0 <= size <= self.max_bytes:
                 raise self._too_large(size)
@@ -115,9 +118,11 @@ class FrameReader:
             self.drained = False
             raise BlockingIOError
         view = _scratch.view
+        if self._last_begun > _LARGE_BYTES:  # the next frame is probably large too, and should not be copied
+            view, self._last_begun = view[:_AFTER_LARGE_BYTES], 0
         count = transport.recv_into_nowait(view)
         self.feed(view[:count])
-        self.drained = 0 < count < _SCRATCH_BYTES and self.target is None
+        self.drained = 0 < count < len(view) and self.target is None
         return count
 
     @property
@@ -141,5 +146,5 @@ class FrameReader:
         except (MemoryError, OSError):
             raise NoMemoryForFrame(size) from None
         frame[: len(beginning)] = beginning
-        self._received = frame
+        self._received, self._last_begun = frame, size
         self.target = frame[len(beginning) :]

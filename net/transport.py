@@ -24,8 +24,10 @@ _IOV_MAX: Final = 1024 if not hasattr(os, "sysconf") else min(1024, max(16, os.s
 _MSG_MORE: Final[int] = getattr(socket, "MSG_MORE", 0)
 _HAS_SENDFILE: Final = hasattr(os, "sendfile")
 _PREAD_BYTES: Final = 256 * 1024
-_FILE_BYTES_AT_ONCE: Final = 256 * 1024
-"""A socket may accept megabytes at once, which would block the event loop for milliseconds."""
+_FILE_BYTES_AT_ONCE: Final = 1024 * 1024
+"""A socket may accept many megabytes at once, which would block the event loop for milliseconds. With less than a
+consumer's usual limit for a partition, each answer would take several turns of the loop.
+"""
 _ACCEPTED_AT_ONCE: Final = 16
 _MAPPED: Final = "::ffff:"
 """The prefix of an IPv4-mapped IPv6 address."""
@@ -174,6 +176,8 @@ class SocketTransport:
                 run = cast("Sequence[bytes]", parts if index - start == count else parts[start:index])
                 size, sent = sum(map(len, run)), self._send_buffers(run, more=index < count)
             else:
+                if taken >= _FILE_BYTES_AT_ONCE:
+                    break
                 file = cast(FileSlice, parts[index])
                 size, sent = file.size, self._send_file(file)
                 index += 1

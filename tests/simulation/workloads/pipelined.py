@@ -51,6 +51,8 @@ async def produce(world: Workload, number: int, name: str, rng: random.Random, p
             try:
                 await pipeline.send_all(rng)
             except (ClientError, ConnectionLost) as error:
+                if isinstance(error, ConnectionLost) and error.why.startswith("a response #"):
+                    raise Violation(f"an answer is out of order: {error}") from None
                 world.note(name, f"sends again: {error}")
                 client.view.forget_leader(*place)
             if pipeline.waiting:

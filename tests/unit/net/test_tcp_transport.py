@@ -101,11 +101,11 @@ async def test_files_without_sendfile(tmp_path: Path, monkeypatch: pytest.Monkey
 
 async def test_a_large_file_leaves_time_for_others(tmp_path: Path) -> None:
     path = tmp_path / "segment"
-    path.write_bytes(bytes(1_000_000))
+    path.write_bytes(bytes(3_000_000))
     with path.open("rb") as file:
         async with connected() as (near, _):
-            part = FileSlice(file.fileno(), 0, 1_000_000)
-            assert 0 < near.send_nowait([b"head", part, b"tail"]) <= len(b"head") + 256 * 1024
+            part = FileSlice(file.fileno(), 0, 3_000_000)
+            assert 0 < near.send_nowait([b"head", part, b"tail"]) <= len(b"head") + 1024 * 1024
 
 
 async def test_file_that_was_cut_meanwhile_is_an_error(tmp_path: Path) -> None:

@@ -2,12 +2,44 @@
 
 from __future__ import annotations
 
+import errno
 from collections.abc import Callable
 from typing import Any, Final
 
 from barnabas.broker.partitions.refused_batches import RefusedBatches
+from barnabas.broker.produce.joint_write import JointWrite
 from barnabas.broker.produce.record_checks import RecordChecks
+from barnabas.server.requests.response_order import Pipeline
+from barnabas.storage.log.partition_log import PartitionLog
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
+from tests.simulation.world.disk import SimulatedFile
+
+
+def _run_short_in_joint_writes(original, file, buffers, position):
+    """The system has no memory for a write of five batches, once it has taken the first two. The disk stays in use."""
+    if len(buffers) == 5:
+        original(file, buffers[:2], position)
+        raise file.disk.error(file.path, errno.ENOMEM)
+    original(file, buffers, position)
+
+
+def _acknowledge_after_failing(original, joint, manager):
+    original(joint, manager)
+    if joint.error is not None and len(joint.batches) > 1:
+        joint.error = None
+
+
+def _write_only_the_first(original, log, data, batches):
+    original(log, data[:1], batches)
+
+
+def _write_backwards(original, log, batches, *args):
+    original(log, batches[::-1], *args)
+
+
+def _go_first(original, pipeline, slot):
+    original(pipeline, slot)
+    pipeline._waiting.rotate()
 
 
 def _in_no_lane(original: Callable[..., Any], checks: RecordChecks, lane: object, *arguments: Any) -> Any:
@@ -32,6 +64,37 @@ MUTANTS: Final = (
         seconds=1.5,
         is_common=True,
         settings={"barnabas.record.validation": "full"},
+        extras=("pipelined",),
+    ),
+    Mutant(
+        "a joint write that failed is acknowledged",
+        (wrapped(JointWrite, "write", _acknowledge_after_failing),),
+        seed=1,
+        seconds=1.5,
+        circumstances=(wrapped(SimulatedFile, "pwritev", _run_short_in_joint_writes),),
+        extras=("pipelined",),
+    ),
+    Mutant(
+        "a joint write answers for batches that it has not written",
+        (wrapped(PartitionLog, "_write", _write_only_the_first),),
+        seed=1,
+        seconds=1.5,
+        is_common=True,
+        extras=("pipelined",),
+    ),
+    Mutant(
+        "a joint write changes the order of its batches",
+        (wrapped(PartitionLog, "append_checked", _write_backwards),),
+        seed=1,
+        seconds=1.5,
+        is_common=True,
+        extras=("pipelined",),
+    ),
+    Mutant(
+        "an answer overtakes those to earlier requests",
+        (wrapped(Pipeline, "open", _go_first),),
+        seed=1,
+        seconds=1.5,
         extras=("pipelined",),
     ),
 )

@@ -12,6 +12,7 @@ BASE = 1000
 STEPS = st.lists(
     st.one_of(
         st.tuples(st.just("append"), st.integers(1, 50), st.integers(1, 50)),
+        st.tuples(st.just("lookup"), st.integers(-5, 400)),
         st.tuples(st.just("write")),
         st.tuples(st.just("release")),
         st.tuples(st.just("truncate"), st.integers(-5, 400)),
@@ -30,6 +31,8 @@ def play(index, steps):
             offset, other = offset + arguments[0], other + arguments[1]
             index.append(*((offset, other) if isinstance(index, OffsetIndex) else (other, offset)))
             twin.append((offset, other))
+        elif name == "lookup":  # an offset index remembers the entries from there on
+            index.lookup(BASE + arguments[0])
         elif name == "truncate":
             index.truncate_to(BASE + arguments[0])
             twin = [entry for entry in twin if entry[0] < BASE + arguments[0]]
