@@ -52,7 +52,7 @@ class LogFlusher:
             self._timed.add(partition)
             delay = max(log.last_flush_ms + log.config.flush_ms - now_ms, 0) / 1000
             self._timers.call_at(self._clock() + delay, lambda: self._flush_timed(partition))
-        if (begin_writing := log.active.take_unwritten()) is not None:
+        if not partition.error and (begin_writing := log.active.take_unwritten()) is not None:
             self._background.in_thread(begin_writing, lambda: None, self._failed)
 
     def sync_then(self, partition: Partition, then: Callable[[], None]) -> None:

@@ -69,5 +69,7 @@ class JointWrite(Generic[T]):
             counts.produces += self.written
             counts.bytes_in += size
             counts.records_in += batches[self.written - 1].next_offset - start
-            if not partition.error:
+            try:
                 manager.flusher.appended(partition, now_ms)
+            except StorageError as error:
+                manager.storage_failed(error)

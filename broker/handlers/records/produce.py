@@ -119,21 +119,23 @@ class ProduceHandler:
             for data in unknown.partition_data:
                 self._expect_again((unknown.topic_id, data.index), data.records, ErrorCode.UNKNOWN_TOPIC_ID)
         parts = _Parts(request, response)
-        for topic in topics:
-            answers: list[Answer] = []
-            response.responses.append(
-                TopicAnswer(name=topic.name, topic_id=topic.topic_id, partition_responses=answers)
-            )
-            key = topic.topic_id if version >= _FIRST_VERSION_BY_ID else topic.name
-            for data in topic.partition_data:
-                answer = Answer(index=data.index, base_offset=-1)
-                answers.append(answer)
-                records, data.records = data.records, None  # so that the frame can be freed while the answer waits
-                self._append(parts, key, records, answer)
+        try:
+            for topic in topics:
+                answers: list[Answer] = []
+                response.responses.append(
+                    TopicAnswer(name=topic.name, topic_id=topic.topic_id, partition_responses=answers)
+                )
+                key = topic.topic_id if version >= _FIRST_VERSION_BY_ID else topic.name
+                for data in topic.partition_data:
+                    answer = Answer(index=data.index, base_offset=-1)
+                    answers.append(answer)
+                    records, data.records = data.records, None  # frees the frame while the answer waits
+                    self._append(parts, key, records, answer)
+        finally:  # even after a MemoryError, no batch may stay behind and be written when its checks are out of date
+            if self._unwritten:
+                request.connection.defer(self._write_all)
         parts.open -= 1
-        if parts.open:
-            request.connection.defer(self._write_all)
-        else:
+        if not parts.open:
             self._reply_when_acknowledged(parts)
 
     def _append(
@@ -217,10 +219,13 @@ class ProduceHandler:
     def _write_all(self) -> None:
         """Write the batches that wait, and go on with their requests."""
         unwritten = self._unwritten
-        while unwritten:
-            joint = unwritten.pop(next(iter(unwritten)))
-            joint.write(self._manager)
-            self._answer(joint)
+        try:
+            while unwritten:
+                joint = unwritten.pop(next(iter(unwritten)))
+                joint.write(self._manager)
+                self._answer(joint)
+        finally:
+            unwritten.clear()  # an exception closes the connection, which all of these batches came from
 
     def _answer(self, joint: JointWrite[_Origin]) -> None:
         partition, error, batches = joint.partition, joint.error, joint.batches

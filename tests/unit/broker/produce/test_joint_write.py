@@ -126,3 +126,27 @@ def test_segments_end_where_they_would_with_single_writes(broker, writes):
     assert [segment.base_offset for segment in broker.partition().log.segments] == [0, 2]
     assert broker.partition().high_watermark == 3
     assert values(broker) == [0, 1, 2]
+
+
+def test_no_batch_stays_behind_when_memory_runs_out(broker, monkeypatch):
+    broker.create_topic(partitions=2)
+
+    def run_out(*_):
+        raise MemoryError
+
+    with monkeypatch.context() as patch:
+        patch.setattr(RealFile, "pwritev", run_out)
+        with pytest.raises(MemoryError):
+            read_together(broker, numbered(0), numbered(0), partitions=[0, 1])
+    assert read_together(broker, numbered(0)) == [0]
+    assert (values(broker), values(broker, 1)) == ([0], [])
+
+
+def test_a_disk_that_fails_when_the_flush_begins_gives_an_error(broker, monkeypatch):
+    broker.create_topic(flush_messages="1")
+
+    def fail(log):
+        raise StorageError(broker.logs.directories[0].path, "t-0/0.index", OSError(errno.EIO, "a test"))
+
+    monkeypatch.setattr(type(broker.partition().log), "prepare_flush", fail)
+    assert read_together(broker, numbered(0), numbered(1)) == [ErrorCode.KAFKA_STORAGE_ERROR] * 2
