@@ -11,7 +11,7 @@ from typing import Final
 
 import trio
 
-from barnabas.client.admin import Admin, QuorumReplica
+from barnabas.client.admin import Admin, QuorumDescription, QuorumReplica
 from barnabas.client.errors import BrokerError
 from barnabas.protocol.errors import ErrorCode
 
@@ -28,7 +28,7 @@ async def add_voter(admin: Admin, controller: int, address: str, patience: float
     """
     quorum = await admin.describe_quorum()
     end = trio.current_time() + _FOLLOWING_SECONDS
-    while (observer := _with_id(quorum.observers, controller)) is None and trio.current_time() < end:
+    while (observer := _running_observer(quorum, controller)) is None and trio.current_time() < end:
         await trio.sleep(_RETRY_SECONDS)
         quorum = await admin.describe_quorum()
     voter = _with_id(quorum.voters, controller)
@@ -63,6 +63,13 @@ async def remove_voter(admin: Admin, controller: int, patience: float) -> str:
         raise BrokerError(ErrorCode.VOTER_NOT_FOUND, f"controller {controller}")
     await _insist(lambda: admin.remove_raft_voter(controller, voter.directory_id), patience)
     return voter.directory_id
+
+
+def _running_observer(quorum: QuorumDescription, node: int) -> QuorumReplica | None:
+    """The node's directory that fetched last, unless that is a voter. The leader lists a lost disk for five minutes."""
+    directories = [replica for replica in (*quorum.observers, *quorum.voters) if replica.id == node]
+    newest = max(directories, key=lambda replica: replica.last_fetch_ms, default=None)
+    return newest if newest in quorum.observers else None
 
 
 def _with_id(replicas: Iterable[QuorumReplica], node: int) -> QuorumReplica | None:
