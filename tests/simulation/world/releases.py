@@ -6,6 +6,7 @@ All run on the same network, disks and clocks. A node keeps its directories when
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import fields
 from functools import partial
 from importlib import import_module
 from types import SimpleNamespace
@@ -18,6 +19,7 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.records import decode_record, encode_record
 from barnabas.raft.voters import VoterSet
+from barnabas.server.environment import Environment
 from barnabas.server.failure import NodeFailure
 from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.format import format_directory
@@ -103,9 +105,13 @@ class PreviousRelease(Release):
         format_then(self._settings(settings), initial_controllers=self._voters(voters), **how)
 
     def runner(self, settings: Settings) -> Callable[..., Any]:
-        if "broker" in settings.list("process.roles"):
-            return partial(self._old("broker.process").run_broker, self._settings(settings))
-        return partial(self._old("controller.process").run_controller, self._settings(settings))
+        role = "broker" if "broker" in settings.list("process.roles") else "controller"
+        run_then = getattr(self._old(f"{role}.process"), f"run_{role}")
+
+        async def run(*, environment: Environment, **more: Any) -> None:
+            await run_then(self._settings(settings), environment=self._environment(environment), **more)
+
+        return run
 
     def parts_of(self, handle: Any) -> Any:
         return handle.ready.__closure__[0].cell_contents
@@ -120,6 +126,11 @@ class PreviousRelease(Release):
         old = self._old("metadata.records")
         values = (encode_record(record) for record in image.records() if record.TYPE in old._LAYOUTS)
         return _read(image, (old.encode_record(old.decode_record(value)) for value in values))
+
+    def _environment(self, environment: Environment) -> Any:
+        """The same network, disks and clocks, in the class of the release."""
+        kind = self._old("server.environment").Environment
+        return kind(**{field.name: getattr(environment, field.name) for field in fields(kind)})
 
     def _settings(self, settings: Settings) -> Any:
         """Those settings that the release knows."""
