@@ -86,7 +86,7 @@ def raw_snappy(talk: Talk, version: int) -> None:
     tell(talk, version, framed(Compression.SNAPPY, bytes(cramjam.snappy.compress_raw(ABC[61:]))))
 
 
-@case(NEWEST, difference="What a batch's header does not show")
+@case(NEWEST, difference="Bytes after a compressed frame")
 def bytes_after_a_frame(talk: Talk, version: int) -> None:
     topic = talk.create()
     for codec in (Compression.GZIP, Compression.SNAPPY, Compression.LZ4, Compression.ZSTD):
@@ -94,7 +94,7 @@ def bytes_after_a_frame(talk: Talk, version: int) -> None:
         talk.ask(produce(version, topic, framed(codec, frame + b"more")), version)
 
 
-@case(NEWEST, difference="What a batch's header does not show")
+@case(NEWEST, difference="UNKNOWN_SERVER_ERROR")
 def frames_cut_short(talk: Talk, version: int) -> None:
     topic = talk.create()
     for codec in (Compression.GZIP, Compression.SNAPPY, Compression.LZ4, Compression.ZSTD):

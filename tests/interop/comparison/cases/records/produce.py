@@ -231,7 +231,7 @@ def counts_that_agree_but_are_wrong(talk: Talk, version: int) -> None:
     look(talk, topic)
 
 
-@case(NEWEST, difference="What a batch's header does not show")
+@case(NEWEST)
 def a_count_below_the_records(talk: Talk, version: int) -> None:
     topic = talk.create()
     records = patched(patched(ABC, Header.LAST_OFFSET_DELTA, 1), Header.COUNT, 2)
