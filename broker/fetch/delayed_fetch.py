@@ -237,7 +237,7 @@ class PendingFetch:
         for look in self._looks:
             partition = look.asked.partition
             if partition is not None and not look.is_held_back:
-                partition.watch(look.asked, from_follower=self._params.from_follower)
+                partition.readers.watch(look.asked, from_follower=self._params.from_follower)
         self._looks = []  # the next check creates them again
 
     # Checking
@@ -335,7 +335,7 @@ class PendingFetch:
                 data.error_code = (
                     ErrorCode.NOT_LEADER_OR_FOLLOWER
                 )  # reported when the wait times out, so that clients do not retry at once
-            partition.watch(asked, from_follower=params.from_follower)
+            partition.readers.watch(asked, from_follower=params.from_follower)
 
     def _limit(self, partition: Partition) -> Throttle | None:
         """The throttle for the records that this follower gets, or None. In-sync replicas are never throttled."""

@@ -150,7 +150,7 @@ class SessionPartition:
     def let_go(self) -> None:
         """Stop the partition from reporting changes."""
         if self.partition is not None:
-            self.partition.unwatch(self)
+            self.partition.readers.unwatch(self)
             self.partition = None
 
     def __repr__(self) -> str:

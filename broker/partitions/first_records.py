@@ -52,7 +52,7 @@ class FirstRecords:
         if watcher is None or partition.error:
             self._forget(partition)
             return
-        partition.watch(watcher, from_follower=partition.log.log_end_offset == 0)
+        partition.readers.watch(watcher, from_follower=partition.log.log_end_offset == 0)
         if partition.log.log_end_offset and partition not in self._written:
             self._written[partition] = None
             self._call_later(LONGEST_HOLD, partition.release_acknowledgements)
@@ -61,7 +61,7 @@ class FirstRecords:
     def _forget(self, partition: Partition) -> None:
         watcher = self._blank.pop(partition, None)
         if watcher is not None:
-            partition.unwatch(watcher)
+            partition.readers.unwatch(watcher)
             self._written.pop(partition, None)
             partition.release_acknowledgements()
             if len(self._written) >= _MOST_IN_HEARTBEAT:

@@ -10,10 +10,7 @@ These wait for a partition:
   the order of their offsets, and are answered when the high watermark passes them.
 - A deletion of records waits until the logs of all replicas that count start at its offset (`await_low_watermark`).
 - The coordinator on a partition of an internal topic is notified of every change (`on_change`).
-- A fetch session is called once when the partition has changed since it last checked (`watch`). A consumer sees the log
-  up to the high watermark, and is called when that moves. A follower sees the whole log, and is called when it grows.
-  It learns a new high watermark with its next answer. A reader that is still interested calls `watch` again, so readers
-  that are gone cost nothing.
+- A fetch session is called once when the partition has changed since it last checked (`readers`).
 
 These rules hold: the high watermark is within the log, and never goes back on a leader or for the readers of a
 follower. The leader epoch of every request is checked first. With `flush.messages=1` only synced records count.
@@ -23,12 +20,13 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.partitions.divergence import shared_end
 from barnabas.broker.partitions.follower import FollowerRole
 from barnabas.broker.partitions.isr import IsrChange
 from barnabas.broker.partitions.leader import BrokerStates, LeaderRole, PartitionState
+from barnabas.broker.partitions.readers import Readers
 from barnabas.broker.produce.delayed_produce import settle_reached
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.storage.log.validator import ProduceRules
@@ -46,25 +44,13 @@ NO_EPOCH: Final = -1
 ACKS_ALL: Final = -1
 
 
-class Watcher(Protocol):
-    """A reader of a partition, which is called once when it has changed (`fetch_session.SessionPartition`)."""
-
-    def changed_now(self) -> None:
-        """There is something to read, or the partition is gone."""
-        ...
-
-    def high_watermark_moved(self) -> None: ...
-
-
 class Partition:
     """See the module's text. Times are in seconds, except `now_ms`, the wall clock in ms for the log."""
 
     __slots__ = (
         "_brokers",
         "_discard",
-        "_end_watchers",
         "_held",
-        "_high_watermark_watchers",
         "_lag_max",
         "_waiting",
         "_waiting_for_starts",
@@ -78,6 +64,7 @@ class Partition:
         "leader",
         "log",
         "on_change",
+        "readers",
         "rules",
         "statistics",
         "syncs",
@@ -138,8 +125,7 @@ class Partition:
         self._waiting_for_starts: deque[AwaitedOffset] = deque()
         self._held: list[tuple[AwaitedOffset, int]] | None = None
         """Parts of produces with their acks, while no acknowledgement may be sent (`first_records.py`)."""
-        self._end_watchers: dict[Watcher, None] = {}
-        self._high_watermark_watchers: dict[Watcher, None] = {}
+        self.readers: Final = Readers()
 
     def __str__(self) -> str:
         return f"{self.topic}-{self.index} {self.leader or self.follower}"
@@ -231,7 +217,7 @@ class Partition:
         if role.high_watermark > before:
             self._high_watermark_moved()
         if new_epoch:
-            self._tell_all()
+            self.readers.tell_all()
             if self.on_change is not None:
                 self.on_change()
         return new_epoch
@@ -245,7 +231,7 @@ class Partition:
             self._settle_all(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         self.follower.follow(state)
         if new_epoch:
-            self._tell_all()
+            self.readers.tell_all()
         if led and self.on_change is not None:
             self.on_change()
         return new_epoch
@@ -259,7 +245,7 @@ class Partition:
             self._waiting.popleft().settle(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if doubtful != self.is_doubtful:
             self.is_doubtful = doubtful
-            self._tell_all()
+            self.readers.tell_all()
 
     def close(self, error: ErrorCode) -> None:
         """This replica no longer serves, because it was removed or its disk failed. All waiting requests get
@@ -267,7 +253,7 @@ class Partition:
         """
         self.error = error
         self._settle_all(error)
-        self._tell_all()
+        self.readers.tell_all()
         if self.on_change is not None:
             self.on_change()
 
@@ -337,11 +323,8 @@ class Partition:
     def _appended(self, role: LeaderRole, now: float) -> None:
         if role.appended(self.log.log_end_offset, now, durable=not self.syncs):
             self._high_watermark_moved()
-        watchers = self._end_watchers
-        if watchers:
-            self._end_watchers = {}
-            for watcher in watchers:
-                watcher.changed_now()
+        if self.readers.at_end:
+            self.readers.log_grew()
 
     def acknowledges(self, offset: int, acks: int) -> bool:
         """Whether a produce with these acks may be acknowledged now, if its batch ends before `offset`."""
@@ -497,7 +480,7 @@ class Partition:
         """Delete the log and start again at `offset`, because the leader has nothing before it."""
         self.log.truncate_fully_and_start_at(offset, now_ms)
         self.follower.high_watermark = offset
-        self._tell_all()
+        self.readers.tell_all()
 
     # The log's start
 
@@ -508,7 +491,7 @@ class Partition:
             if self.leader is not None:
                 self.leader.start_offset = offset
                 self.settle_starts()
-            self._tell_all()
+            self.readers.tell_all()
 
     def await_low_watermark(self, part: AwaitedOffset) -> None:
         """Complete this part once the logs of all replicas that count start at its offset or later."""
@@ -520,23 +503,6 @@ class Partition:
         role = self.leader
         return settle_reached(self._waiting_for_starts, -1 if role is None else role.low_watermark)
 
-    # Reading
-
-    def watch(self, watcher: Watcher, *, from_follower: bool) -> None:
-        """Call this reader once at the next change that it can see."""
-        self._high_watermark_watchers[watcher] = None
-        if from_follower:
-            self._end_watchers[watcher] = None
-
-    def unwatch(self, watcher: Watcher) -> None:
-        """Do not call it any more."""
-        self._high_watermark_watchers.pop(watcher, None)
-        self._end_watchers.pop(watcher, None)
-
-    @property
-    def watchers_count(self) -> int:
-        return len(self._high_watermark_watchers) + len(self._end_watchers)
-
     def _high_watermark_moved(self) -> None:
         role, unstable = self.leader, self.log.producers.unstable
         if unstable.first is not None:
@@ -547,15 +513,5 @@ class Partition:
                 waiting.popleft().settle(error)
         if self.on_change is not None:
             self.on_change()
-        watchers = self._high_watermark_watchers
-        if watchers:
-            self._high_watermark_watchers = {}
-            for watcher in watchers:
-                watcher.high_watermark_moved()
-
-    def _tell_all(self) -> None:
-        watchers = self._high_watermark_watchers | self._end_watchers
-        self._high_watermark_watchers = {}
-        self._end_watchers = {}
-        for watcher in watchers:
-            watcher.changed_now()
+        if self.readers.at_high_watermark:
+            self.readers.high_watermark_moved()

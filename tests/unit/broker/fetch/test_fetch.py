@@ -289,9 +289,9 @@ def test_a_topic_made_anew_is_found_by_a_session_by_name(broker: BrokerHarness) 
 def test_an_evicted_session_is_told_nothing(broker: BrokerHarness) -> None:
     broker.create_topic()
     session_id = broker.fetch(("t", 0, 0), session_epoch=0).response.session_id
-    assert broker.partition().watchers_count == 1
+    assert len(broker.partition().readers) == 1
     broker.fetch(session_id=session_id, session_epoch=-1)
-    assert broker.partition().watchers_count == 0
+    assert len(broker.partition().readers) == 0
 
 
 # The nearest replica

@@ -101,5 +101,5 @@ def test_who_has_been_answered_leaves_nothing_behind(broker: BrokerHarness) -> N
     for _ in range(5):
         broker.fetch(("t", 0, 0), max_wait_ms=500)
     broker.advance(1.0)
-    assert broker.partition().watchers_count == 0
+    assert len(broker.partition().readers) == 0
     assert broker.manager.waiting_fetches == 0
