@@ -65,6 +65,8 @@ def parse_uuid(text: str) -> bytes:
 
 def encode_unsigned_varint(value: int) -> bytes:
     """`value` (0 to 2^32 - 1) as one to five bytes, seven bits each, the lowest first."""
+    if 0x80 <= value < 0x4000:  # the codecs write a single byte themselves, so this is the usual case
+        return bytes((value & 0x7F | 0x80, value >> 7))
     if not 0 <= value <= 0xFFFFFFFF:
         raise LocalProtocolError(f"{value} does not fit an unsigned varint of 32 bits")
     out = bytearray()
@@ -81,6 +83,12 @@ def decode_unsigned_varint(data: Buffer, offset: int) -> tuple[int, int]:
     As in Kafka it wraps to a signed 32-bit integer, so a length beyond 2^31 is negative. Raises IndexError at the
     end of the data and ValueError when the fifth byte asks for a sixth.
     """
+    value = data[offset]
+    if value < 0x80:
+        return value, offset + 1
+    byte = data[offset + 1]
+    if byte < 0x80:
+        return value & 0x7F | byte << 7, offset + 2
     value = 0
     for shift in (0, 7, 14, 21, 28):
         byte = data[offset]

@@ -23,7 +23,7 @@ or stops.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, Generic, Protocol, TypeVar
 
 import msgspec
@@ -201,9 +201,10 @@ class Runtime(Generic[R]):
         self._replayed = last_offset
 
 
-def _batches(records: Sequence[R], ends: Sequence[int]) -> Iterator[tuple[Sequence[R], int]]:
+def _batches(records: Sequence[R], ends: Sequence[int]) -> list[tuple[Sequence[R], int]]:
     """Split the records into batches, each with its last offset. Commits and reverts fall on batch boundaries."""
+    if len(ends) == 1:
+        return [(records, ends[0])]
     first = ends[-1] + 1 - len(records)
     starts = [first, *(end + 1 for end in ends[:-1])]
-    for start, end in zip(starts, ends, strict=True):
-        yield records[start - first : end + 1 - first], end
+    return [(records[start - first : end + 1 - first], end) for start, end in zip(starts, ends, strict=True)]

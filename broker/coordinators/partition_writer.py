@@ -60,9 +60,11 @@ class PartitionEnd:
         batches = [(RecordBatch(data), marker) for data, marker in self._build(records, now_ms, atomic=atomic)]
         if atomic and len(batches) != 1:
             raise LocalProtocolError("records of several producers, or markers, cannot be one batch")
+        size = 0
         for batch, marker in batches:
             self._check(batch, marker)
-        self._replicas.disk_space.check(partition.log.disk, sum(batch.size for batch, _ in batches))
+            size += batch.size
+        self._replicas.disk_space.check(partition.log.disk, size)
         return PreparedAppend(self._replicas, partition, role, batches, now_ms)
 
     def _build(
@@ -105,16 +107,18 @@ class PartitionEnd:
 
     def _check(self, batch: RecordBatch, marker: TransactionEnd | None) -> None:
         partition = self._partition
-        rules, where = partition.rules, f"{partition.topic}-{partition.index}"
+        rules = partition.rules
         if batch.size > rules.max_message_bytes:
             raise WireError(
                 ErrorCode.MESSAGE_TOO_LARGE,
-                f"A batch of {batch.size} bytes for {where}, where at most {rules.max_message_bytes} are allowed.",
+                f"A batch of {batch.size} bytes for {partition.topic}-{partition.index}, where at most"
+                f" {rules.max_message_bytes} are allowed.",
             )
         if batch.size > rules.segment_bytes:
             raise WireError(
                 ErrorCode.RECORD_LIST_TOO_LARGE,
-                f"A batch of {batch.size} bytes for {where} exceeds the segment size of {rules.segment_bytes}.",
+                f"A batch of {batch.size} bytes for {partition.topic}-{partition.index} exceeds the segment size of"
+                f" {rules.segment_bytes}.",
             )
         if marker is not None:
             end = EndTxnMarker(marker.committed, marker.coordinator_epoch)

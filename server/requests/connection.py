@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from math import inf
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 import trio
@@ -53,13 +53,14 @@ class ConnectionLimits(msgspec.Struct, frozen=True):
     max_queued_bytes: int = MAX_BYTES
 
 
-class KnownHeader(NamedTuple):
-    """A request's header without the correlation id. `rest` is its bytes after that id, up to the body."""
+class KnownHeader(msgspec.Struct, frozen=True):
+    """A request's header without the correlation id. `rest` is its bytes after that id, up to `body_offset`."""
 
     api_key: int
     version: int
     client_id: str | None
     rest: bytes
+    body_offset: int
 
 
 class ConnectionContext(msgspec.Struct, frozen=True, eq=False):

@@ -297,14 +297,15 @@ class ApiTable:
             known is not None
             and known.api_key == api_key
             and known.version == version
-            and known.rest == frame[_ID_END : (offset := _ID_END + len(known.rest))]
+            and known.rest == frame[_ID_END : known.body_offset]
         ):
-            header = RequestHeader(api_key, version, correlation_id, known.client_id)
+            header, offset = RequestHeader(api_key, version, correlation_id, known.client_id), known.body_offset
         else:
             connection.catch_up()
             header, offset = framing.decode_request_header(frame)
             if offset <= _LONGEST_KNOWN_HEADER:
-                connection.last_header = KnownHeader(api_key, version, header.client_id, bytes(frame[_ID_END:offset]))
+                rest = bytes(frame[_ID_END:offset])
+                connection.last_header = KnownHeader(api_key, version, header.client_id, rest, offset)
             else:
                 connection.last_header = None
         body, _ = codec.decode(served_request_class(api.key), version, frame, offset)

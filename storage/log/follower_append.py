@@ -23,6 +23,7 @@ def checked_batches(
     Raises CorruptRecords and UnexpectedOffset.
     """
     good: list[RecordBatch] = []
+    expected = end_offset
     for batch in iter_batches(records):
         if leader_epoch is not None and batch.leader_epoch > leader_epoch:
             break
@@ -30,20 +31,26 @@ def checked_batches(
             raise CorruptRecords(f"the batch at {batch.base_offset} ends at {batch.last_offset}")
         if verify and not batch.verify_crc():
             raise CorruptRecords(f"the CRC of the batch at {batch.base_offset} is wrong")
-        expected = good[-1].next_offset if good else end_offset
         if batch.base_offset < expected and (good or not empty or batch.last_offset < end_offset):
             raise UnexpectedOffset(f"a batch at {batch.base_offset}..{batch.last_offset} where {expected} is next")
         good.append(batch)
+        expected = batch.base_offset + batch.last_offset_delta + 1
     return good
 
 
-def runs(batches: list[RecordBatch], segment_bytes: int) -> Iterator[list[RecordBatch]]:
-    """Cut into runs that each fit into one segment. A batch that is too large is a run by itself."""
-    run, size = [batches[0]], batches[0].size
+def runs(batches: list[RecordBatch], segment_bytes: int) -> Iterator[tuple[list[RecordBatch], int, int]]:
+    """Cut into runs that each fit into one segment, each with its size and its largest timestamp. A batch that is too
+    large is a run by itself.
+    """
+    first = batches[0]
+    run, size, latest = [first], first.size, first.max_timestamp
     for batch in batches[1:]:
-        if size + batch.size > segment_bytes or batch.last_offset - run[0].base_offset > MAX_RELATIVE_OFFSET:
-            yield run
-            run, size = [], 0
+        last_offset = batch.base_offset + batch.last_offset_delta
+        if size + batch.size > segment_bytes or last_offset - run[0].base_offset > MAX_RELATIVE_OFFSET:
+            yield run, size, latest
+            run, size, latest = [], 0, batch.max_timestamp
         run.append(batch)
         size += batch.size
-    yield run
+        if batch.max_timestamp > latest:
+            latest = batch.max_timestamp
+    yield run, size, latest

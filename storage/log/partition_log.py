@@ -222,14 +222,12 @@ class PartitionLog:
             # The leader's first batch may begin before its log's start. Only an empty log can go back to there.
             self.truncate_fully_and_start_at(first.base_offset, now_ms, log_start_offset=self.log_start_offset)
         view, position = memoryview(records), 0
-        for run in runs(good, self.config.segment_bytes):
-            size = sum(batch.size for batch in run)
-            self._append_run(run, view[position : position + size], now_ms)
+        for run, size, latest in runs(good, self.config.segment_bytes):
+            self._append_run(run, view[position : position + size], latest, now_ms)
             position += size
         return AppendResult(first.base_offset, good[-1].last_offset, False, -1, position)
 
-    def _append_run(self, run: list[RecordBatch], data: memoryview, now_ms: int) -> None:
-        latest = max(batch.max_timestamp for batch in run)
+    def _append_run(self, run: list[RecordBatch], data: memoryview, latest: int, now_ms: int) -> None:
         if self.active.must_roll(len(data), run[-1].last_offset, latest, now_ms, self.config):
             fits = run[-1].last_offset - self.log_end_offset <= MAX_RELATIVE_OFFSET
             self.roll(now_ms, None if fits else run[0].base_offset)

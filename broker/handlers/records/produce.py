@@ -26,7 +26,7 @@ from barnabas.broker.partitions.first_records import LONGEST_HOLD
 from barnabas.broker.partitions.partition import ACKS_ALL
 from barnabas.broker.partitions.refused_batches import RefusedBatches
 from barnabas.broker.parts import BrokerParts
-from barnabas.broker.produce.delayed_produce import PendingProduce
+from barnabas.broker.produce.delayed_produce import AwaitedOffset, PendingProduce
 from barnabas.broker.produce.joint_write import JointWrite
 from barnabas.broker.produce.record_checks import RecordChecks
 from barnabas.broker.transactions.verification import Operation, as_produce_error
@@ -349,24 +349,25 @@ class ProduceHandler:
     def _reply_when_acknowledged(self, parts: _Parts) -> None:
         request, response = parts.request, parts.response
         acks = request.body.acks
-        waiting: Appended = []
-        if acks:
-            for partition, offset, answer in parts.appended:
-                if not partition.acknowledges(offset, acks):
-                    waiting.append((partition, offset, answer))
-                elif acks == ACKS_ALL:
-                    answer.error_code = partition.error_after_append()
-        if not waiting:
+        pending: PendingProduce | None = None
+        awaited: list[tuple[Partition, AwaitedOffset]] = []
+        for partition, offset, answer in parts.appended if acks else ():
+            if not partition.acknowledges(offset, acks):
+                pending = pending or PendingProduce(partial(self._reply, request, response))
+                awaited.append((partition, pending.await_offset(offset, answer)))
+            elif acks == ACKS_ALL:
+                answer.error_code = partition.error_after_append()
+        if pending is None:
             self._reply(request, response)
             return
-        pending = PendingProduce(partial(self._reply, request, response))
-        awaited = [(partition, pending.await_offset(offset, answer)) for partition, offset, answer in waiting]
+        limit = request.body.timeout_ms / 1000
         for partition, part in awaited:
             partition.await_acknowledgement(part, acks)
-        if not pending.done:
             # The wait after a partition's first record must not end in a timeout, or the producer would send it again.
-            shortest = 2 * LONGEST_HOLD if any(partition.holds_acknowledgements for partition, _ in awaited) else 0
-            self._manager.wait_for_acknowledgement(pending, max(request.body.timeout_ms / 1000, shortest))
+            if limit < 2 * LONGEST_HOLD and partition.holds_acknowledgements:
+                limit = 2 * LONGEST_HOLD
+        if not pending.done:
+            self._manager.wait_for_acknowledgement(pending, limit if limit > 0 else 0)
 
     def _reply(self, request: Request[ProduceRequest], response: ProduceResponse) -> None:
         """Send the answer. With acks=0 there is none, but after an error the connection closes, so that the producer
