@@ -11,6 +11,7 @@ import pytest
 
 from barnabas.broker.fetch import fetch_session
 from barnabas.broker.fetch.fetch_session import FetchContext, FetchSession, FetchSessionCache, next_epoch
+from barnabas.broker.partitions.readers import Readers
 from barnabas.protocol.errors import ErrorCode, WireError
 
 FULL, FINAL = 0, -1
@@ -365,18 +366,13 @@ class Log:
     def __init__(self) -> None:
         self.end = 0
         self.error = False
-        self.watchers: dict[Any, None] = {}
+        self.readers = Readers()
 
     def size_at(self, offset: int, limit: int) -> int:
         return 0 if self.error else max(0, min(self.end - offset, limit))
 
     def change(self) -> None:
-        watchers, self.watchers = self.watchers, {}
-        for known in watchers:
-            known.changed_now()
-
-    def unwatch(self, known: Any) -> None:
-        self.watchers.pop(known, None)
+        self.readers.tell_all()
 
 
 @pytest.mark.parametrize("seed", range(40))
@@ -412,7 +408,7 @@ def fetch(session: FetchSession, logs: dict[int, Log], limit: int) -> list[tuple
         told = Told(6, -1) if log.error else Told(0, log.end)
         is_quiet = not log.error and known.fetch_offset >= log.end
         if is_quiet:
-            log.watchers[known] = None
+            log.readers.watch(known, from_follower=False)
         if session.tell(known, told, records_size=size, urgent=False, quiet=is_quiet):
             answer.append((known.index, -1 if log.error else size))
     return answer
