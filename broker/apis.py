@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.client_metrics.service import ClientMetrics
 from barnabas.broker.handlers.records import fetch, list_offsets, produce  # noqa: F401 - needed soon
+from barnabas.broker.handlers.transactions.add_partitions_to_txn import AddPartitionsToTxnHandler
+from barnabas.broker.handlers.transactions.write_txn_markers import WriteTxnMarkersHandler
 from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.parts import BrokerParts
 from barnabas.metadata.features import KRAFT_VERSION, SUPPORTED, supported_features
@@ -31,13 +33,9 @@ def serve(table: ApiTable, parts: BrokerParts) -> None:
     register_handlers(table, "broker", parts, guard)
 
     def write_markers(body: WriteTxnMarkersRequest, reply: Callable[[WriteTxnMarkersResponse], None]) -> None:
-        from barnabas.broker.handlers.transactions.write_txn_markers import WriteTxnMarkersHandler
-
         WriteTxnMarkersHandler.of(parts).write(body, reply)
 
     def add_partitions(body: AddPartitionsToTxnRequest, reply: Callable[[AddPartitionsToTxnResponse], None]) -> None:
-        from barnabas.broker.handlers.transactions.add_partitions_to_txn import AddPartitionsToTxnHandler
-
         AddPartitionsToTxnHandler.of(parts).answer(body, reply)
 
     parts.transactions.sender.write_here = write_markers

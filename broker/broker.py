@@ -121,7 +121,7 @@ class Broker:
 
         async def handle(request: HttpRequest) -> Answer:
             if not made:
-                from barnabas.broker.test_controls import TestControls  # most runs never need it
+                from barnabas.broker.test_controls import TestControls  # noqa: PLC0415 - saves 20 ms at start
 
                 parts, table, stay_fenced = self._parts, self._listeners.table, self._heartbeats.stay_fenced
                 controls = TestControls(table, parts.replicas, parts.cleaner, clock, stay_fenced, self._members)

@@ -25,6 +25,7 @@ from barnabas.client.security import SecuritySettings, security_of
 from barnabas.client.settings import settings_of
 from barnabas.client.wrong_loop import TrioClient, check_trio
 from barnabas.net.addresses import host_port_text, parse_host_port
+from barnabas.net.tls import TlsNetwork
 from barnabas.net.transport import Network, TcpNetwork
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.message import RequestMessage, ResponseMessage
@@ -370,10 +371,6 @@ class Cluster(TrioClient):
 
 
 def _encrypted(network: Network, context: ssl.SSLContext) -> Network:
-    from barnabas.net.tls import (
-        TlsNetwork,
-    )  # imported here, because it loads OpenSSL, which clients without TLS do not need
-
     return TlsNetwork(network, context)
 
 

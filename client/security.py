@@ -107,7 +107,7 @@ def _check_use(settings: SecuritySettings, prefix: str, used: bool, protocols: s
 
 
 def _context(settings: SecuritySettings) -> ssl.SSLContext:
-    from barnabas.client.tls.contexts import client_context
+    from barnabas.client.tls.contexts import client_context  # noqa: PLC0415 - logins and TLS cost 50 ms at start
 
     context = settings.get("ssl_context")
     if context is not None:
@@ -122,8 +122,14 @@ def _context(settings: SecuritySettings) -> ssl.SSLContext:
 
 
 def _credentials(settings: SecuritySettings) -> Credentials:
-    from barnabas.client.authentication.kerberos_login import KerberosLogin
-    from barnabas.client.authentication.sasl import BEARER, GSSAPI, Credentials
+    from barnabas.client.authentication.kerberos_login import (  # noqa: PLC0415 - logins and TLS cost 50 ms at start
+        KerberosLogin,
+    )
+    from barnabas.client.authentication.sasl import (  # noqa: PLC0415 - logins and TLS cost 50 ms at start
+        BEARER,
+        GSSAPI,
+        Credentials,
+    )
 
     mechanism = settings.get("sasl_mechanism")
     if mechanism not in MECHANISMS:
@@ -148,7 +154,9 @@ def _credentials(settings: SecuritySettings) -> Credentials:
 
 
 def _extensions(settings: SecuritySettings) -> tuple[tuple[str, str], ...]:
-    from barnabas.client.authentication.sasl import checked_extensions
+    from barnabas.client.authentication.sasl import (  # noqa: PLC0415 - logins and TLS cost 50 ms at start
+        checked_extensions,
+    )
 
     extensions = settings.get("sasl_oauthbearer_extensions") or {}
     if not isinstance(extensions, Mapping):
@@ -160,7 +168,10 @@ def _extensions(settings: SecuritySettings) -> tuple[tuple[str, str], ...]:
 
 
 def _token_source(settings: SecuritySettings) -> TokenSource:
-    from barnabas.client.authentication.tokens import TokenEndpoint, own_tokens
+    from barnabas.client.authentication.tokens import (  # noqa: PLC0415 - logins and TLS cost 50 ms at start
+        TokenEndpoint,
+        own_tokens,
+    )
 
     function, address = settings.get("sasl_oauthbearer_token"), settings.get("sasl_oauthbearer_token_endpoint_url")
     if (function is None) == (address is None):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from difflib import get_close_matches
 from functools import wraps
 from typing import Any, TypeVar, cast
 
@@ -37,8 +38,6 @@ def settings_of(client: str) -> Callable[[Init], Init]:
 
 
 def _nearest(name: str, known: tuple[str, ...]) -> str:
-    from difflib import get_close_matches
-
     parts = [each for each in known if name.startswith(f"{each}_")]  # Kafka's names often add a suffix to ours,
     found = parts or get_close_matches(name, known, 1)  # as in group_id and linger_ms
     return f"; did you mean {max(found, key=len)!r}?" if found else f"; it has {', '.join(known)}"

@@ -20,6 +20,7 @@ from barnabas.metadata.records import MetadataRecord, NoOpRecord
 from barnabas.protocol import codec
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import RemoteProtocolError
+from barnabas.protocol.messages.create_delegation_token import CreateDelegationTokenResponse
 
 MOST: Final = 1000
 MOST_BYTES: Final = 1 << 20
@@ -34,8 +35,6 @@ def without_password(request: NoOpRecord) -> NoOpRecord:
     """The record as it may be stored and shown. Logs of older releases have records with passwords."""
     if request.api_key != ApiKey.CREATE_DELEGATION_TOKEN:
         return request
-    from barnabas.protocol.messages.create_delegation_token import CreateDelegationTokenResponse  # rarely needed
-
     try:
         answer, _ = codec.decode(CreateDelegationTokenResponse, request.version, request.answer, 0)
     except RemoteProtocolError:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 import re
 from typing import Final
 
@@ -28,8 +29,6 @@ def host_of(peer: str) -> str:
 
 def is_loopback(host: str) -> bool:
     """Whether only programs on the same machine reach this address."""
-    import ipaddress  # few nodes need it
-
     try:
         return ipaddress.ip_address(host).is_loopback
     except ValueError:

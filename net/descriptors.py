@@ -25,7 +25,7 @@ def raise_limit() -> tuple[int, int]:
     """
     before, hard = _limits()
     if before != hard:
-        import resource
+        import resource  # noqa: PLC0415 - the client also runs where this module is missing
 
         for limit in (hard, *(fallback for fallback in _FALLBACKS if fallback > before)):
             with suppress(ValueError, OSError):
@@ -45,7 +45,7 @@ def most_for_connections() -> int:
 
 def _limits() -> tuple[int, int]:
     try:
-        import resource
+        import resource  # noqa: PLC0415 - the client also runs where this module is missing
     except ImportError:  # not a Unix
         return 1 << 20, 1 << 20
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)

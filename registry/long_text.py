@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+import cramjam
+
 _LONG: Final = 1000
 """The length in characters at which compression starts to pay off."""
 
@@ -20,14 +22,10 @@ class LongText:
         kept: str | bytes = owner.__dict__[self._name]
         if isinstance(kept, str):
             return kept
-        import cramjam
-
         return bytes(cramjam.lz4.decompress_block(kept)).decode("utf-8", "surrogatepass")
 
     def __set__(self, owner: Any, text: str) -> None:
         kept: str | bytes = text
         if len(text) >= _LONG:
-            import cramjam
-
             kept = bytes(cramjam.lz4.compress_block(text.encode("utf-8", "surrogatepass")))
         owner.__dict__[self._name] = kept

@@ -22,6 +22,7 @@ from barnabas.registry.log.writer import LogWriter
 from barnabas.registry.permissions import EVERYTHING, Rights, rights_of
 from barnabas.registry.rest.api import Api
 from barnabas.registry.rest.http import handler
+from barnabas.registry.rest.login import read_permissions, read_users, with_login, without_role
 from barnabas.registry.rest.metrics import RequestStatistics, add_registry_metrics
 from barnabas.registry.rest.response_cache import KeptAnswers
 from barnabas.registry.settings import RegistrySettings
@@ -107,8 +108,6 @@ def _guarded(pages: Callable[[Rights], Handler], settings: RegistrySettings) -> 
     """The pages for the users in the settings' files."""
     if not settings.users_file:
         return pages(EVERYTHING)
-    from barnabas.registry.rest.login import read_permissions, read_users, with_login, without_role
-
     users = _read("barnabas.http.users.file", settings.users_file, read_users)
     if settings.roles is None and (cut := sorted(name for name, user in users.items() if user.may_be_cut)):
         advice = "the rest of the line is taken as roles; write \\, for a comma in a password"
@@ -137,8 +136,8 @@ async def ensure_topic(cluster: Cluster, settings: RegistrySettings) -> None:
     found = (await cluster.refresh([settings.topic])).topics.get(settings.topic)
     if found is not None and not found.error:
         return
-    from barnabas.client.admin import Admin  # a tenth of start-up time, and needed only once
-    from barnabas.client.admin_types import NewTopic
+    from barnabas.client.admin import Admin  # noqa: PLC0415 - saves 25 ms at start
+    from barnabas.client.admin_types import NewTopic  # noqa: PLC0415 - saves 25 ms at start
 
     admin = Admin(cluster)
     replicas = min(settings.replication_factor, len((await admin.describe_cluster()).brokers))

@@ -24,10 +24,10 @@ from barnabas.server.settings.properties import Malformed, read_properties
 from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.supervised import tell_supervisor, watch_supervisor
 from barnabas.server.systemd import keep_systemd_informed
+from barnabas.server.tls import TlsListener
 
 if TYPE_CHECKING:
     from barnabas.client.security import SecuritySettings
-    from barnabas.server.tls import TlsListener
 
 
 def run(config: Path, overrides: Sequence[str], *, channel: int | None = None) -> int:
@@ -93,8 +93,6 @@ def _told(config: Path, line: Malformed) -> str:
 
 
 def _tls(settings: Settings) -> TlsListener:
-    from barnabas.server.tls import TlsListener
-
     return TlsListener(settings, "registry")
 
 

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from difflib import get_close_matches
 from typing import Final
 from urllib.parse import urlsplit
 
+from barnabas.client.authentication.jaas_file import JAAS_FILE, jaas_section
 from barnabas.registry.compatibility import LEVELS
 from barnabas.server.settings.properties import BACKSLASH_HINT, may_be_secret
 
@@ -139,8 +141,6 @@ def _users_file(given: Mapping[str, str]) -> str:
         return ""
     if own:
         return own
-    from barnabas.client.authentication.jaas_file import JAAS_FILE, jaas_section
-
     section = jaas_section(realm)
     if section is None:
         raise ValueError(
@@ -172,8 +172,6 @@ def node_settings(given: Mapping[str, str]) -> dict[str, str]:
 def _unknown(name: str) -> str:
     if name in _DEFAULTS or name.startswith(("config.providers", *_SECURITY, *_OF_ELECTIONS, *_OF_NODES)):
         return ""
-    from difflib import get_close_matches
-
     nearest = get_close_matches(name, _DEFAULTS, n=1, cutoff=0.6)
     if not nearest and may_be_secret(name):
         return f"a line is not a setting; {BACKSLASH_HINT}"

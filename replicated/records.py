@@ -20,6 +20,8 @@ import msgspec
 from barnabas.protocol import codec
 from barnabas.protocol.errors import LocalProtocolError, MalformedMessage
 from barnabas.protocol.message import Message
+from barnabas.protocol.messages.offset_commit_key import OffsetCommitKey
+from barnabas.protocol.messages.offset_commit_value import OffsetCommitValue
 from barnabas.protocol.types import Buffer
 
 NO_PRODUCER: Final = -1
@@ -165,9 +167,6 @@ def _prefix(data: Buffer, what: str) -> int:
 
 
 def _from_legacy(key: Any, value: Any) -> tuple[Message, Message | None]:
-    from barnabas.protocol.messages.offset_commit_key import OffsetCommitKey
-    from barnabas.protocol.messages.offset_commit_value import OffsetCommitValue
-
     new_key = OffsetCommitKey(group=key.group, topic=key.topic, partition=key.partition)
     if value is None:
         return new_key, None

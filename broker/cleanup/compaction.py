@@ -21,6 +21,7 @@ import trio
 from barnabas.broker.cleanup.compaction_statistics import CleanerCounts, LastRound
 from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.server.logging import get_logger
+from barnabas.storage.compaction.cleaner import Cleaning, CleaningAborted
 from barnabas.storage.compaction.plan import Dirt, survey
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.log.segment_swap import SegmentTooLarge
@@ -30,7 +31,6 @@ if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.replicas.replica_manager import ReplicaManager
     from barnabas.server.environment import Threads
-    from barnabas.storage.compaction.cleaner import Cleaning
     from barnabas.storage.log.partition_log import PartitionLog
 
 log = get_logger("barnabas.broker.log_cleaning")
@@ -186,11 +186,6 @@ class LogCleaner:
     # Cleaning
 
     async def _clean(self, partition: Partition, dirt: Dirt, task: int) -> bool:
-        from barnabas.storage.compaction.cleaner import (  # imported here, because few brokers ever clean
-            Cleaning,
-            CleaningAborted,
-        )
-
         manager, replica_log = self._manager, partition.log
         started = manager.clock()
         map_bytes = self._config.map_bytes // max(self._config.tasks, 1)

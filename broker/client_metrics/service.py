@@ -17,6 +17,7 @@ from barnabas.protocol.records.compression import Compression, DecompressionLimi
 from barnabas.protocol.types import uuid_text
 from barnabas.server.logging import get_logger
 from barnabas.server.monitoring.metrics import family_of
+from barnabas.server.settings.client_subscriptions import parse_subscription
 
 if TYPE_CHECKING:
     from prometheus_client.metrics_core import Metric
@@ -138,8 +139,6 @@ def _attributes(request: Request[Any], instance_id: bytes) -> Mapping[str, str]:
 
 def _subscription(configs: ConfigsImage, name: str) -> Subscription | None:
     """None if another implementation has written a pattern that is invalid here."""
-    from barnabas.server.settings.client_subscriptions import parse_subscription
-
     settings = configs.of(ResourceType.CLIENT_METRICS, name)
     try:
         return parse_subscription({key: text for key, text in settings.items() if key in CLIENT_METRICS_CONFIGS})

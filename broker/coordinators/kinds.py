@@ -8,17 +8,19 @@ from __future__ import annotations
 import random
 from collections.abc import Callable
 from typing import TYPE_CHECKING
+from uuid import UUID
 
 from barnabas.broker.coordinators.coordinators import CoordinatorKind
+from barnabas.broker.coordinators.settings import group_config, transaction_config
 from barnabas.broker.topics.internal_topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from barnabas.protocol.records.compression import Compression
 from barnabas.replicated.records import OFFSETS, TRANSACTIONS
+from barnabas.replicated.transactions.machine import TransactionCoordinator
 
 if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
     from barnabas.replicated.groups.events import GroupListener
     from barnabas.replicated.groups.machine import GroupCoordinator
-    from barnabas.replicated.transactions.machine import TransactionCoordinator
     from barnabas.replicated.transactions.marker_order import MarkerOutbox
     from barnabas.server.settings.settings import Settings
 
@@ -30,17 +32,13 @@ def group_kind(
 
     `image` returns the newest metadata, `rng` is for member ids, and `tell` gets the groups' events.
     """
-    from barnabas.broker.coordinators.settings import group_config
-
     config = group_config(settings)
 
     def new_member_id(prefix: str) -> str:
-        from uuid import UUID
-
         return f"{prefix}-{UUID(int=rng.getrandbits(128), version=4)}"
 
     def new_machine(partition: int) -> GroupCoordinator:
-        from barnabas.replicated.groups.machine import GroupCoordinator
+        from barnabas.replicated.groups.machine import GroupCoordinator  # noqa: PLC0415 - saves 30 ms at start
 
         return GroupCoordinator(config, image, new_member_id, tell)
 
@@ -68,13 +66,9 @@ def transaction_kind(
     `server_version` returns the level of `transaction.version`. `take_producer_id` returns a new id, if there is one
     now.
     """
-    from barnabas.broker.coordinators.settings import transaction_config
-
     config = transaction_config(settings)
 
     def new_machine(partition: int) -> TransactionCoordinator:
-        from barnabas.replicated.transactions.machine import TransactionCoordinator
-
         return TransactionCoordinator(partition, config, outbox, server_version, take_producer_id)
 
     return CoordinatorKind(

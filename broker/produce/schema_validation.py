@@ -137,7 +137,7 @@ def schema_checks(
     timeout = settings.seconds("barnabas.schema.registry.timeout.ms")
     if not url:
         return None
-    from barnabas.client.schemas.rest import SchemaRegistry  # few brokers need it
+    from barnabas.client.schemas.rest import SchemaRegistry  # noqa: PLC0415 - saves 30 ms at start
 
     tls: RegistryTls = {"ssl_cafile": authorities} if authorities else {}
     if password := settings.optional_str(_PASSWORD):

@@ -9,8 +9,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Final, Self, Unpack
 
+from barnabas.client.admin import acls as acls_admin
+from barnabas.client.admin import cluster, configs, delegation_tokens, log_dirs, quotas, records, transactions, users
 from barnabas.client.admin import topics as topics_admin
 from barnabas.client.admin.one_by_one import for_each
+from barnabas.client.admin.reassignments import alter_reassignments, list_reassignments
 from barnabas.client.admin_types import (
     BrokerDisks,
     ClusterDescription,
@@ -35,6 +38,7 @@ from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place, list_offsets
+from barnabas.client.positions import OffsetAndMetadata
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.settings import settings_of
 from barnabas.client.wrong_loop import TrioClient
@@ -42,7 +46,6 @@ from barnabas.protocol.acls import Acl, AclFilter
 
 if TYPE_CHECKING:
     from barnabas.client.admin.delegation_tokens import DelegationToken
-    from barnabas.client.groups.committed import OffsetAndMetadata
 
 
 @checked_arguments
@@ -87,8 +90,6 @@ class Admin(TrioClient):
 
     async def describe_cluster(self) -> ClusterDescription:
         """The brokers, including fenced ones if the cluster can list them."""
-        from barnabas.client.admin import cluster
-
         return await cluster.describe_cluster(self.cluster)
 
     async def list_topics(self) -> list[TopicDescription]:
@@ -121,8 +122,6 @@ class Admin(TrioClient):
         `kind` is `TOPIC`, `GROUP`, `CLIENT_METRICS` (subscriptions to client metrics) or `BROKER`. Name a broker by its
         id, or use "" for all brokers.
         """
-        from barnabas.client.admin import configs
-
         return await configs.describe_configs(self.cluster, kind, names)
 
     async def alter_configs(
@@ -133,8 +132,6 @@ class Admin(TrioClient):
         None resets a setting to its default. `Append` and `Subtract` change the items of a list. If one change of a
         resource fails, none of its changes is made.
         """
-        from barnabas.client.admin import configs
-
         return await configs.alter_configs(self.cluster, kind, changes, validate_only=validate_only)
 
     async def list_offsets(
@@ -151,31 +148,29 @@ class Admin(TrioClient):
 
         Returns the new log start offset of each (topic, partition), or its error.
         """
-        from barnabas.client.admin import records
-
         return await records.delete_records(self.cluster, offsets, timeout_ms=self._timeout_ms)
 
     async def list_groups(self, *, states: Iterable[str] = (), types: Iterable[str] = ()) -> list[GroupListing]:
         """All groups, by name, or those in one of these states and of one of these types."""
-        from barnabas.client.admin import groups as admin
+        from barnabas.client.admin import groups as admin  # noqa: PLC0415 - saves 20 ms at start
 
         return await admin.list_groups(self.cluster, states=states, types=types)
 
     async def describe_groups(self, groups: Iterable[str]) -> dict[str, GroupDescription | ClientError]:
         """Describe these groups with their members. The error is GROUP_ID_NOT_FOUND if a group does not exist."""
-        from barnabas.client.admin import groups as admin
+        from barnabas.client.admin import groups as admin  # noqa: PLC0415 - saves 20 ms at start
 
         return await admin.describe_groups(self.cluster, groups)
 
     async def group_offsets(self, group: str) -> dict[Place, OffsetAndMetadata]:
         """All committed offsets of a group, by (topic, partition)."""
-        from barnabas.client.admin import groups as admin
+        from barnabas.client.admin import groups as admin  # noqa: PLC0415 - saves 20 ms at start
 
         return await admin.group_offsets(self.cluster, group)
 
     async def alter_group_offsets(self, group: str, offsets: Mapping[Place, int]) -> dict[Place, BrokerError | None]:
         """Set the committed offsets of an empty group. Raises CommitFailed if the group has members."""
-        from barnabas.client.admin import groups as admin
+        from barnabas.client.admin import groups as admin  # noqa: PLC0415 - saves 20 ms at start
 
         return await admin.alter_group_offsets(self.cluster, group, offsets)
 
@@ -187,19 +182,19 @@ class Admin(TrioClient):
         self, group: str, members: Iterable[str] = (), *, instances: Iterable[str] = (), reason: str = ""
     ) -> dict[str, BrokerError | None]:
         """Remove members from a group, by member id, or by instance id for static members."""
-        from barnabas.client.admin import groups as admin
+        from barnabas.client.admin import groups as admin  # noqa: PLC0415 - saves 20 ms at start
 
         return await admin.remove_members(self.cluster, group, members, instances, reason)
 
     async def delete_groups(self, groups: Iterable[str]) -> dict[str, ClientError | None]:
         """Delete groups that have no members now, and their offsets."""
-        from barnabas.client.admin import groups as admin
+        from barnabas.client.admin import groups as admin  # noqa: PLC0415 - saves 20 ms at start
 
         return await admin.delete_groups(self.cluster, groups)
 
     async def delete_group_offsets(self, group: str, places: Iterable[Place]) -> dict[Place, BrokerError | None]:
         """Delete a group's committed offsets of topics that it is not subscribed to."""
-        from barnabas.client.admin import groups as admin
+        from barnabas.client.admin import groups as admin  # noqa: PLC0415 - saves 20 ms at start
 
         return await admin.delete_group_offsets(self.cluster, group, places)
 
@@ -212,8 +207,6 @@ class Admin(TrioClient):
         pattern: str | None = None,
     ) -> list[TransactionListing]:
         """The transactional ids that pass all filters. `pattern` is in RE2's syntax and must match the whole id."""
-        from barnabas.client.admin import transactions
-
         return await transactions.list_transactions(
             self.cluster, states=states, producer_ids=producer_ids, longer_than_ms=longer_than_ms, pattern=pattern
         )
@@ -224,36 +217,26 @@ class Admin(TrioClient):
         """Describe these transactional ids and their current transactions. The error is TRANSACTIONAL_ID_NOT_FOUND for
         an unknown id.
         """
-        from barnabas.client.admin import transactions
-
         return await transactions.describe_transactions(self.cluster, transactional_ids)
 
     async def describe_producers(self, places: Iterable[Place]) -> dict[Place, list[ProducerState] | ClientError]:
         """The producers that write to each (topic, partition), as its leader knows them."""
-        from barnabas.client.admin import transactions
-
         return await transactions.describe_producers(self.cluster, places)
 
     async def find_hanging_transactions(
         self, places: Iterable[Place], *, older_than_ms: int, now_ms: int
     ) -> list[HangingTransaction]:
         """Find open transactions in these partitions that no coordinator will end, idle for over `older_than_ms`."""
-        from barnabas.client.admin import transactions
-
         return await transactions.find_hanging(self.cluster, places, older_than_ms=older_than_ms, now_ms=now_ms)
 
     async def abort_transaction(self, place: Place, producer: ProducerState) -> None:
         """End a producer's hanging transaction in a partition with an abort marker. Raises BrokerError if the leader
         refuses.
         """
-        from barnabas.client.admin import transactions
-
         await transactions.write_abort(self.cluster, place, producer)
 
     async def fence_producers(self, transactional_ids: Iterable[str]) -> dict[str, ClientError | None]:
         """Abort the open transactions of these ids, and fence their producers."""
-        from barnabas.client.admin import transactions
-
         return await transactions.fence_producers(self.cluster, transactional_ids)
 
     async def elect_leaders(
@@ -264,8 +247,6 @@ class Admin(TrioClient):
         With `unclean`, a partition without a leader gets one that may lack records, and these are lost. The error is
         ELECTION_NOT_NEEDED if the leader is already the right one.
         """
-        from barnabas.client.admin import cluster
-
         return await cluster.elect_leaders(self.cluster, places, unclean=unclean, timeout_ms=self._timeout_ms)
 
     async def alter_partition_reassignments(
@@ -275,8 +256,6 @@ class Admin(TrioClient):
 
         The call returns when the moves have begun. `list_partition_reassignments` shows which are still in progress.
         """
-        from barnabas.client.admin.reassignments import alter_reassignments
-
         allowed = allow_replication_factor_change
         return await alter_reassignments(
             self.cluster, targets, allow_replication_factor_change=allowed, timeout_ms=self._timeout_ms
@@ -286,8 +265,6 @@ class Admin(TrioClient):
         self, places: Iterable[Place] | None = None
     ) -> dict[Place, OngoingReassignment]:
         """The partitions that are moving now, by default of all topics."""
-        from barnabas.client.admin.reassignments import list_reassignments
-
         return await list_reassignments(self.cluster, places, timeout_ms=self._timeout_ms)
 
     async def describe_topic_partitions(
@@ -297,22 +274,16 @@ class Admin(TrioClient):
 
         This has more details than `describe_topics`, but needs a newer cluster.
         """
-        from barnabas.client.admin import cluster
-
         return await cluster.describe_topic_partitions(self.cluster, names, page)
 
     async def list_config_resources(self, kinds: Iterable[int] = ()) -> list[tuple[int, str]]:
         """The kind and name of each resource that has a configuration, by default of all kinds (`TOPIC`, `BROKER`,
         `GROUP`, `CLIENT_METRICS`).
         """
-        from barnabas.client.admin import cluster
-
         return await cluster.list_config_resources(self.cluster, kinds)
 
     async def describe_features(self, *, broker: int | None = None) -> dict[str, FeatureLevels]:
         """The cluster's features by name. The supported levels are those of this broker, or of any broker."""
-        from barnabas.client.admin import cluster
-
         return await cluster.describe_features(self.cluster, broker)
 
     async def update_features(
@@ -321,30 +292,22 @@ class Admin(TrioClient):
         """Raise features to these levels, or lower them with `downgrade` (0 turns one off). Raises BrokerError and
         changes nothing if one of them cannot be changed.
         """
-        from barnabas.client.admin import cluster
-
         await cluster.update_features(
             self.cluster, levels, downgrade=downgrade, validate_only=validate_only, timeout_ms=self._timeout_ms
         )
 
     async def describe_users(self, names: Iterable[str] = ()) -> dict[str, dict[str, int] | BrokerError]:
         """The SCRAM iteration count of each user, by mechanism. Without `names`, describes all users."""
-        from barnabas.client.admin import users
-
         return await users.describe_users(self.cluster, names)
 
     async def set_password(
         self, user: str, password: str, *, mechanism: str = "SCRAM-SHA-512", iterations: int = 4096
     ) -> None:
         """Set or replace a user's SCRAM password. Raises BrokerError if the cluster refuses it."""
-        from barnabas.client.admin import users
-
         await users.set_password(self.cluster, user, password, mechanism, iterations)
 
     async def remove_password(self, user: str, *, mechanism: str = "SCRAM-SHA-512") -> None:
         """Remove a user's password. Open connections stay open. Raises BrokerError if the user has no password."""
-        from barnabas.client.admin import users
-
         await users.remove_password(self.cluster, user, mechanism)
 
     async def create_delegation_token(
@@ -355,26 +318,18 @@ class Admin(TrioClient):
         `renewers` may renew it too. After `lifetime` seconds it can no longer be renewed. Raises BrokerError if the
         cluster refuses the request.
         """
-        from barnabas.client.admin import delegation_tokens
-
         return await delegation_tokens.create_delegation_token(self.cluster, renewers, owner, lifetime)
 
     async def describe_delegation_tokens(self, owners: Iterable[str] | None = None) -> list[DelegationToken]:
         """The tokens of these owners, or all that you may see."""
-        from barnabas.client.admin import delegation_tokens
-
         return await delegation_tokens.describe_delegation_tokens(self.cluster, owners)
 
     async def renew_delegation_token(self, password: str, *, seconds: float | None = None) -> float:
         """Renew a token. Returns its new expiry time, in seconds since 1970."""
-        from barnabas.client.admin import delegation_tokens
-
         return await delegation_tokens.renew_delegation_token(self.cluster, password, seconds)
 
     async def end_delegation_token(self, password: str) -> None:
         """Expire a token now."""
-        from barnabas.client.admin import delegation_tokens
-
         await delegation_tokens.end_delegation_token(self.cluster, password)
 
     async def create_acls(self, acls: Iterable[Acl]) -> dict[Acl, BrokerError | None]:
@@ -382,20 +337,14 @@ class Admin(TrioClient):
 
         Each ACL gets an error if it is refused. Creating an ACL that already exists is not an error.
         """
-        from barnabas.client.admin import acls as acls_admin
-
         return await acls_admin.create_acls(self.cluster, acls)
 
     async def describe_acls(self, wanted: AclFilter | None = None) -> list[Acl]:
         """The ACLs that match the filter, by default all. Raises BrokerError if the cluster refuses the request."""
-        from barnabas.client.admin import acls as acls_admin
-
         return await acls_admin.describe_acls(self.cluster, wanted or AclFilter())
 
     async def delete_acls(self, wanted: AclFilter) -> list[Acl]:
         """Delete the ACLs that match the filter, and return them. Raises BrokerError if the cluster refuses it."""
-        from barnabas.client.admin import acls as acls_admin
-
         return await acls_admin.delete_acls(self.cluster, wanted)
 
     async def describe_quotas(
@@ -406,40 +355,28 @@ class Admin(TrioClient):
         `entity` limits the result to entities that match every name it sets. With `exact`, they must have no other
         names.
         """
-        from barnabas.client.admin import quotas
-
         return await quotas.describe_quotas(self.cluster, entity or QuotaEntity(), exact=exact)
 
     async def alter_quotas(
         self, changes: Mapping[QuotaEntity, Mapping[str, float | None]], *, validate_only: bool = False
     ) -> dict[QuotaEntity, BrokerError | None]:
         """Set quotas, or remove those whose value is None. The changes to each entity are atomic."""
-        from barnabas.client.admin import quotas
-
         return await quotas.alter_quotas(self.cluster, changes, validate_only=validate_only)
 
     async def unregister_broker(self, broker: int) -> None:
         """Unregister a broker that has stopped and will not come back. Raises BrokerError if that fails."""
-        from barnabas.client.admin import cluster
-
         await cluster.unregister_broker(self.cluster, broker)
 
     async def describe_log_dirs(self, brokers: Iterable[int]) -> dict[int, BrokerDisks | ClientError]:
         """The log directories of these brokers, and the replicas in them."""
-        from barnabas.client.admin import log_dirs
-
         return await log_dirs.describe_log_dirs(self.cluster, brokers)
 
     async def move_replicas(self, broker: int, directories: Mapping[Place, str]) -> dict[Place, BrokerError | None]:
         """Begin to move a broker's replicas to other log directories. `describe_log_dirs` shows their progress."""
-        from barnabas.client.admin import log_dirs
-
         return await log_dirs.move_replicas(self.cluster, broker, directories)
 
     async def describe_quorum(self, *, broker: int | None = None) -> QuorumDescription:
         """The controllers, and the nodes that follow their log. `broker` chooses the broker to ask."""
-        from barnabas.client.admin import cluster
-
         return await cluster.describe_quorum(self.cluster, broker=broker)
 
     async def add_raft_voter(self, controller: int, directory_id: str, listeners: Mapping[str, str]) -> None:
@@ -449,8 +386,6 @@ class Admin(TrioClient):
         listener's name. Raises BrokerError if the controller cannot be a voter now, and ValueError for an invalid
         address or id.
         """
-        from barnabas.client.admin import cluster
-
         await cluster.add_raft_voter(self.cluster, controller, directory_id, listeners)
 
     async def remove_raft_voter(self, controller: int, directory_id: str) -> None:
@@ -458,12 +393,8 @@ class Admin(TrioClient):
 
         Raises BrokerError if the other voters would have no majority now, and ValueError for an invalid id.
         """
-        from barnabas.client.admin import cluster
-
         await cluster.remove_raft_voter(self.cluster, controller, directory_id)
 
     async def unregister_controller(self, controller: int) -> None:
         """Unregister a stopped controller that is not a voter and will not return. Raises BrokerError on failure."""
-        from barnabas.client.admin import cluster
-
         await cluster.unregister_controller(self.cluster, controller)

@@ -22,8 +22,12 @@ from barnabas.client.arguments.rules import (
     whole,
     wrong,
 )
+from barnabas.client.deserializer import RecordDeserializer
 from barnabas.client.errors import ConfigurationError
+from barnabas.client.positions import ConsumerRecord, OffsetAndMetadata
+from barnabas.client.serializer import TopicSerializer
 from barnabas.net.addresses import host_port_text
+from barnabas.protocol.acls import Acl, AclFilter, AclOperation, AclPattern, AclPermission, AclResource
 
 if TYPE_CHECKING:
     from barnabas.client.admin_types import NewTopic
@@ -102,7 +106,6 @@ def starts(value: Any, name: str) -> Any:
 
 def offsets_to_commit(value: Any, name: str) -> Any:
     """An offset for each partition. Records stand for the offsets after them."""
-    from barnabas.client.positions import ConsumerRecord, OffsetAndMetadata
 
     def commit(each: Any, name: str) -> Any:
         if not isinstance(each, OffsetAndMetadata):
@@ -131,9 +134,6 @@ def subscription(value: Any, name: str) -> Any:
 
 def codec(value: Any, name: str) -> Any:
     """A serializer or a deserializer, as its name says."""
-    from barnabas.client.deserializer import RecordDeserializer
-    from barnabas.client.serializer import TopicSerializer
-
     kind = RecordDeserializer if name.endswith("deserializer") else TopicSerializer
     if isinstance(value, type) and issubclass(value, kind):
         raise ConfigurationError(f"{name} is the class {value.__name__}: create one, as in {value.__name__}(registry)")
@@ -170,7 +170,7 @@ def setting_text(value: Any, name: str) -> str:
 
 def new_value(value: Any, name: str) -> Any:
     """A change of a setting: see `NewValue`."""
-    from barnabas.client.admin_types import Append, Subtract
+    from barnabas.client.admin_types import Append, Subtract  # noqa: PLC0415 - saves 25 ms at start
 
     if isinstance(value, Append | Subtract):
         return type(value)(setting_text(value.values, name))
@@ -191,7 +191,7 @@ def assignments(value: Any, name: str) -> list[list[int]]:
 
 def new_topics(value: Any, name: str) -> list[NewTopic]:
     """Topics to create, also from their names, or from a dict of names and partition counts."""
-    from barnabas.client.admin_types import NewTopic
+    from barnabas.client.admin_types import NewTopic  # noqa: PLC0415 - saves 25 ms at start
 
     def topic(each: Any, name: str) -> NewTopic:
         new: NewTopic = NewTopic(each) if isinstance(each, str) else instance_of(NewTopic)(each, name)
@@ -211,7 +211,7 @@ def new_topics(value: Any, name: str) -> list[NewTopic]:
 
 def quota_entity(value: Any, name: str) -> Any:
     """The clients that a quota is for."""
-    from barnabas.client.admin_types import QuotaEntity
+    from barnabas.client.admin_types import QuotaEntity  # noqa: PLC0415 - saves 25 ms at start
 
     if not isinstance(value, QuotaEntity):
         raise wrong(value, name, 'a QuotaEntity, such as QuotaEntity(user="billing")')
@@ -230,8 +230,6 @@ def _member(kind: type[IntEnum], value: Any, name: str) -> IntEnum:
 
 def _with_members(value: Any, of_text: Rule) -> Any:
     """An ACL or a filter, with names such as "read" replaced by the members of their enums."""
-    from barnabas.protocol.acls import AclOperation, AclPattern, AclPermission, AclResource
-
     for field in ("name", "principal", "host"):
         of_text(getattr(value, field), f"an ACL's {field}")
     kinds = {"resource": AclResource, "operation": AclOperation, "permission": AclPermission, "pattern": AclPattern}
@@ -241,15 +239,11 @@ def _with_members(value: Any, of_text: Rule) -> Any:
 
 def acl(value: Any, name: str) -> Any:
     """An ACL."""
-    from barnabas.protocol.acls import Acl
-
     return _with_members(instance_of(Acl)(value, name), text)
 
 
 def acl_filter(value: Any, name: str) -> Any:
     """A filter for ACLs. An ACL is the filter that finds only itself."""
-    from barnabas.protocol.acls import Acl, AclFilter
-
     if isinstance(value, Acl):
         one = acl(value, name)
         return AclFilter(one.resource, one.name, one.principal, one.operation, one.permission, one.pattern, one.host)

@@ -6,6 +6,7 @@ import os
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from getpass import getuser
 from pathlib import Path
 from typing import Final
 from urllib.parse import unquote, urlsplit
@@ -122,7 +123,5 @@ def _built_in(name: str) -> str | None:
         case "user.dir":
             return str(Path.cwd())
         case "user.name":
-            from getpass import getuser
-
             return getuser()
     return None

@@ -74,7 +74,7 @@ class Credentials:
         OAUTHBEARER, and the broker's host for GSSAPI. Raises SaslError.
         """
         if self.kerberos is not None:
-            from barnabas.client.authentication.kerberos import Kerberos
+            from barnabas.client.authentication.kerberos import Kerberos  # noqa: PLC0415 - the extra `gssapi`
 
             return Kerberos(self.kerberos, host)
         if self.mechanism == BEARER:

@@ -19,7 +19,11 @@ from urllib.parse import SplitResult, unquote, urlsplit
 import trio
 
 from barnabas.client.authentication.kafka_opts import as_option, system_property
+from barnabas.client.tls.contexts import client_context
 from barnabas.net.addresses import host_port_text
+from barnabas.net.http.client import exchange
+from barnabas.net.http.conversation import Request
+from barnabas.net.tls import TlsNetwork
 from barnabas.net.transport import Network, TcpNetwork, Transport
 
 if TYPE_CHECKING:
@@ -82,9 +86,6 @@ async def fetch(
 async def _fetch(
     parts: SplitResult, body: bytes | None, headers: Mapping[str, str], tls: ssl.SSLContext | None, timeouts: Timeouts
 ) -> bytes:
-    from barnabas.net.http.client import exchange  # h11 is slow to import, and most clients never need it
-    from barnabas.net.http.conversation import Request
-
     target = f"{parts.path or '/'}{'?' if parts.query else ''}{parts.query}"
     request = Request("GET" if body is None else "POST", target, [*headers.items()], body or b"", _MOST_BYTES)
     authority = parts.netloc.rpartition("@")[2]
@@ -100,9 +101,6 @@ async def _connect(parts: SplitResult, tls: ssl.SSLContext | None, seconds: floa
     host, port = parts.hostname or "", parts.port or (443 if parts.scheme == "https" else 80)
     network: Network = TcpNetwork()
     if parts.scheme == "https":
-        from barnabas.client.tls.contexts import client_context  # ssl is slow to import, too
-        from barnabas.net.tls import TlsNetwork
-
         network = TlsNetwork(network, tls or await trio.to_thread.run_sync(lambda: client_context({})), advise=False)
     with trio.move_on_after(seconds):
         try:

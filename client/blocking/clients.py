@@ -15,6 +15,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import partial, wraps
 from inspect import isawaitable, iscoroutinefunction
+from multiprocessing import parent_process, util
 from typing import TYPE_CHECKING, Any, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, Unpack
 
 import trio
@@ -143,11 +144,8 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
     def _start(self) -> None:
         """A worker of `multiprocessing` skips Python's exit handlers, and runs only that package's own."""
         super()._start()
-        if "multiprocessing" in sys.modules:
-            from multiprocessing import parent_process, util
-
-            if parent_process() is not None:
-                self._last_flush = util.Finalize(None, self.flush, exitpriority=0)
+        if parent_process() is not None:
+            self._last_flush = util.Finalize(None, self.flush, exitpriority=0)
 
     def _before_closing(self, error: BaseException | None) -> None:
         async def empty_outbox(producer: AsyncProducer[Any, Any]) -> None:

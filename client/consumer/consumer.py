@@ -25,14 +25,13 @@ from barnabas.client.consumer.fetcher import GONE_TOPIC_PATIENCE, Fetching, Fetc
 from barnabas.client.deserializer import AnyDeserializer, Deserializer
 from barnabas.client.errors import ClientError, ConfigurationError, TimedOut
 from barnabas.client.offsets import OffsetSpec, list_offsets
-from barnabas.client.positions import UNKNOWN, ConsumerRecord, K, Place, Position, V
+from barnabas.client.positions import UNKNOWN, ConsumerRecord, K, OffsetAndMetadata, Place, Position, V
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.settings import check_at_least, settings_of
 from barnabas.client.wrong_loop import TrioClient
 
 if TYPE_CHECKING:
     from barnabas.client.consumer.group_membership import GroupProtocol, Membership, RebalanceCallback
-    from barnabas.client.groups.committed import OffsetAndMetadata
     from barnabas.client.groups.member import Generation
 
 _log: Final = logging.getLogger("barnabas.client")
@@ -193,7 +192,10 @@ class Consumer(TrioClient, Generic[K, V]):
         )
 
     def _make_membership(self, topics: Topics | None, **settings: Any) -> Membership:
-        from barnabas.client.consumer.group_membership import GroupConfig, Membership
+        from barnabas.client.consumer.group_membership import (  # noqa: PLC0415 - saves 20 ms at start
+            GroupConfig,
+            Membership,
+        )
 
         config = GroupConfig(**settings)
         config.validate()
@@ -360,7 +362,6 @@ class Consumer(TrioClient, Generic[K, V]):
         Each offset is that of the next record to read. Raises CommitFailed if this consumer has left the group or lost
         the partition; BrokerError; TimedOut.
         """
-        from barnabas.client.groups.committed import OffsetAndMetadata
 
         if offsets is None:
             chosen = self.with_epochs(self.consumed(with_record_in_hand=True))
@@ -377,7 +378,6 @@ class Consumer(TrioClient, Generic[K, V]):
 
         A consumer that resumes from them can then detect log truncation (KIP-320).
         """
-        from barnabas.client.groups.committed import OffsetAndMetadata
 
         epoch = self._fetching.epoch
         return {place: OffsetAndMetadata(at, leader_epoch=epoch(place)) for place, at in offsets.items()}

@@ -17,8 +17,9 @@ session.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from barnabas.protocol.errors import ErrorCode
 
@@ -42,16 +43,14 @@ PartitionKey = tuple[str, bytes, int]
 """The topic, its id (ZERO_UUID if unknown) and the partition. A recreated topic counts as a different topic."""
 
 
-@dataclass(frozen=True, slots=True)
-class Wanted:
+class Wanted(msgspec.Struct, frozen=True):
     """The place from which a partition is read: an offset, and the leader epoch (-1: unknown)."""
 
     offset: int
     leader_epoch: int
 
 
-@dataclass(frozen=True, slots=True)
-class FetchPlan:
+class FetchPlan(msgspec.Struct, frozen=True):
     """The session and the partitions of a request."""
 
     session_id: int

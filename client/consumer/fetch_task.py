@@ -5,9 +5,9 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 from typing import Final
 
+import msgspec
 import trio
 
 from barnabas.client.cluster import LAST_VERSION_WITH_NAMES, Cluster
@@ -28,8 +28,7 @@ _OFFSETS_PATIENCE: Final = 5.0
 """After this many seconds a hanging leader no longer delays the partitions of others."""
 
 
-@dataclass(frozen=True, slots=True)
-class FetchConfig:
+class FetchConfig(msgspec.Struct, frozen=True):
     """Settings of the requests. Sizes are in bytes."""
 
     reset_to: OffsetReset

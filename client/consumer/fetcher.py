@@ -26,8 +26,9 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
 from typing import Final, Literal
+
+import msgspec
 
 from barnabas.client.consumer.aborted_transactions import without_aborted as without_aborted
 from barnabas.client.consumer.record_reader import read_records, with_append_time
@@ -47,8 +48,7 @@ GONE_TOPIC_PATIENCE: Final = 30.0
 OffsetReset = Literal["earliest", "latest", "none"]
 
 
-@dataclass(frozen=True, slots=True)
-class FetchingConfig:
+class FetchingConfig(msgspec.Struct, frozen=True):
     """`max_buffered` is in bytes. `topic_patience` (until a missing topic is an error) and `replica_lease` are in
     seconds. With `checks_epochs`, a leader of a later epoch is asked whether it has the records that were read.
     """
@@ -65,25 +65,23 @@ _WARN_AFTER: Final = 10.0
 """Seconds for which a partition cannot be read before the user gets a warning."""
 
 
-@dataclass(slots=True)
-class Work:
+class Work(msgspec.Struct):
     """The things to do now, all at the same time."""
 
-    fetches: dict[Node, list[Position]] = field(default_factory=dict)
-    leaderless: list[Position] = field(default_factory=list)
+    fetches: dict[Node, list[Position]] = msgspec.field(default_factory=dict)
+    leaderless: list[Position] = msgspec.field(default_factory=list)
     """Ask for metadata, and then call `leaders_found`."""
-    resets: list[Position] = field(default_factory=list)
+    resets: list[Position] = msgspec.field(default_factory=list)
     """Ask where the log begins or ends, and then call `reset`."""
-    checks: dict[Node, list[Position]] = field(default_factory=dict)
+    checks: dict[Node, list[Position]] = msgspec.field(default_factory=dict)
     """Ask these leaders where the epoch of the last record that was read ends, and then call `checked`."""
-    troubles: list[tuple[Position, str]] = field(default_factory=list)
+    troubles: list[tuple[Position, str]] = msgspec.field(default_factory=list)
     """Partitions that could not be read for a while, with the reason. Warn the user."""
-    replaced: list[Position] = field(default_factory=list)
+    replaced: list[Position] = msgspec.field(default_factory=list)
     """Partitions whose topic was created again. Warn the user, who may also have an error to receive."""
 
 
-@dataclass(slots=True)
-class _Chunk:
+class _Chunk(msgspec.Struct):
     """The result of one fetch for a partition: its batches, and whether to skip each of them."""
 
     position: Position

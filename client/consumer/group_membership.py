@@ -15,10 +15,10 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 from inspect import isawaitable
 from typing import Final, Literal, Protocol
 
+import msgspec
 import trio
 
 from barnabas.client.cluster import Cluster
@@ -71,8 +71,7 @@ async def _call(callback: RebalanceCallback | None, places: frozenset[Place]) ->
         await result
 
 
-@dataclass(frozen=True, slots=True)
-class GroupConfig:
+class GroupConfig(msgspec.Struct, frozen=True):
     """The settings of a consumer in its group. Times are in seconds. See `Consumer`."""
 
     group: str

@@ -12,8 +12,9 @@ that a cooperative round holds back. The same members always give the same assig
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
 from typing import Final
+
+import msgspec
 
 Place = tuple[str, int]
 """A topic and a partition of it."""
@@ -21,8 +22,7 @@ Assignment = dict[str, list[Place]]
 """The partitions of each member, by member id."""
 
 
-@dataclass(frozen=True, slots=True)
-class Subscriber:
+class Subscriber(msgspec.Struct, frozen=True):
     """One member of the group as its leader sees it. `generation`: when it got the partitions that it owns (-1:
     never).
     """
@@ -108,10 +108,9 @@ def _subscribed(members: Iterable[Subscriber], partitions: Mapping[str, int]) ->
     return {topic for member in members for topic in member.topics if partitions.get(topic)}
 
 
-@dataclass(slots=True)
-class _Load:
+class _Load(msgspec.Struct):
     member: Subscriber
-    places: set[Place] = field(default_factory=set)
+    places: set[Place] = msgspec.field(default_factory=set)
 
 
 class _Sticky:

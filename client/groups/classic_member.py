@@ -24,9 +24,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from enum import Enum
 from typing import Final
+
+import msgspec
 
 from barnabas.client.errors import BrokerError, ClientError, UnreadableRecords
 from barnabas.client.groups.assignors import ASSIGNORS, COOPERATIVE, Place, Subscriber
@@ -68,8 +69,7 @@ _BEATING: Final = frozenset({_Stage.STABLE, _Stage.JOIN})
 """Giving up partitions before a rejoin can take a long time, and the session must not expire meanwhile."""
 
 
-@dataclass(frozen=True, slots=True)
-class ClassicConfig:
+class ClassicConfig(msgspec.Struct, frozen=True):
     """Times are in seconds. `assignors` are in order of preference. `rack` is the client's."""
 
     group: str

@@ -18,8 +18,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
 
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.groups.assignors import Place
@@ -42,8 +43,7 @@ _UNKNOWN_TOPIC_PAUSE: Final = 0.2
 """Seconds before metadata is requested again, if an assigned topic is missing from it."""
 
 
-@dataclass(frozen=True, slots=True)
-class ConsumerGroupConfig:
+class ConsumerGroupConfig(msgspec.Struct, frozen=True):
     """Times are in seconds. `assignor` None: the coordinator chooses. `regex` is a pattern that the coordinator
     matches.
     """

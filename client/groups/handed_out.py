@@ -36,7 +36,7 @@ class HandedOut:
 
         From now on these records count as given up. `what` is the group.
         """
-        from barnabas.client.groups.committed import CommitFailed
+        from barnabas.client.groups.committed import CommitFailed  # noqa: PLC0415 - saves 20 ms at start
 
         if gone := self._gone:
             self.settle()

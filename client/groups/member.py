@@ -7,16 +7,16 @@ heartbeats. Partitions are (topic, number).
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Protocol, TypeAlias
+
+import msgspec
 
 from barnabas.client.errors import ClientError
 from barnabas.client.groups.assignors import Place
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 
 
-@dataclass(frozen=True, slots=True)
-class Send:
+class Send(msgspec.Struct, frozen=True):
     """Send a request to the coordinator, and look for it first if it is unknown. Then call `answered` or `lost`.
     `timeout` is in seconds.
     """
@@ -26,8 +26,7 @@ class Send:
     version: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Revoke:
+class Revoke(msgspec.Struct, frozen=True):
     """Stop reading these partitions, commit what was read, and tell the user. Then call `revoked`.
 
     `lost`: another member may already read them, so nothing can be committed.
@@ -37,29 +36,25 @@ class Revoke:
     lost: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Assign:
+class Assign(msgspec.Struct, frozen=True):
     """Also read these partitions from their committed offsets, and tell the user. Then call `assigned`."""
 
     places: frozenset[Place]
 
 
-@dataclass(frozen=True, slots=True)
-class Describe:
+class Describe(msgspec.Struct, frozen=True):
     """Ask for metadata of these topics (None: of all), and then call `described`."""
 
     topics: frozenset[str] | None
 
 
-@dataclass(frozen=True, slots=True)
-class Wait:
+class Wait(msgspec.Struct, frozen=True):
     """There is nothing to do before this time (seconds of the clock), or before the next report."""
 
     until: float
 
 
-@dataclass(frozen=True, slots=True)
-class Fail:
+class Fail(msgspec.Struct, frozen=True):
     """The membership has ended permanently, with this error."""
 
     error: ClientError
@@ -68,16 +63,14 @@ class Fail:
 Action: TypeAlias = Send | Revoke | Assign | Describe | Wait | Fail
 
 
-@dataclass(frozen=True, slots=True)
-class Topic:
+class Topic(msgspec.Struct, frozen=True):
     """The facts about a topic that a member needs."""
 
     topic_id: bytes
     partitions: int
 
 
-@dataclass(frozen=True, slots=True)
-class Generation:
+class Generation(msgspec.Struct, frozen=True):
     """The identity with which offsets are committed. `epoch` is the generation of a classic group, or the
     member epoch.
     """

@@ -438,7 +438,10 @@ async def connect(
         if negotiate:
             await connection.negotiate()
         if credentials is not None:
-            from barnabas.client.authentication.handshake import NoToken, authenticate
+            from barnabas.client.authentication.handshake import (  # noqa: PLC0415 - logins and TLS cost 50 ms at start
+                NoToken,
+                authenticate,
+            )
 
             try:
                 lifetime = await authenticate(connection.address, connection.request, credentials)

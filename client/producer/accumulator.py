@@ -28,9 +28,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Final
+
+import msgspec
 
 from barnabas.client.errors import BrokerError, ClientError, TimedOut
 from barnabas.client.producer.producer_batch import Batch as Batch
@@ -53,8 +54,7 @@ _GROWTH: Final = 5
 """A reduced batch size grows by 1/2**5 with each full batch that is written."""
 
 
-@dataclass(frozen=True, slots=True)
-class BatcherConfig:
+class BatcherConfig(msgspec.Struct, frozen=True):
     """`linger` and `delivery_timeout` in seconds, `batch_size` in bytes before compression."""
 
     batch_size: int = 16384
@@ -65,8 +65,7 @@ class BatcherConfig:
     transactional: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Answer:
+class Answer(msgspec.Struct, frozen=True):
     """A broker's answer for one batch."""
 
     code: ErrorCode

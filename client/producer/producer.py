@@ -19,6 +19,7 @@ from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
 from barnabas.client.metadata import TopicView
 from barnabas.client.offsets import Place
 from barnabas.client.partitioner import StickyPartitioner, partition_for_key
+from barnabas.client.positions import OffsetAndMetadata
 from barnabas.client.producer.accumulator import Batcher, BatcherConfig
 from barnabas.client.producer.producer_batch import record_size
 from barnabas.client.producer.receipts import Receipt as Receipt
@@ -37,7 +38,6 @@ if TYPE_CHECKING:
     from typing_extensions import TypeVar
 
     from barnabas.client.consumer.consumer import Consumer
-    from barnabas.client.groups.committed import OffsetAndMetadata
     from barnabas.client.groups.member import Generation
     from barnabas.client.producer.transactions import Transactions
 
@@ -131,7 +131,7 @@ class Producer(TrioClient, Generic[K, V]):
         self._batcher: Final = Batcher(config, self.cluster.rng.random)
         self._transactions: Transactions | None = None
         if transactional_id is not None:
-            from barnabas.client.producer.transactions import Transactions
+            from barnabas.client.producer.transactions import Transactions  # noqa: PLC0415 - saves 20 ms at start
 
             self._transactions = Transactions(self.cluster, self._batcher, transactional_id, transaction_timeout)
         self._sender: Final = Sender(self.cluster, self._batcher, self._acks, self._transactions)
@@ -310,7 +310,7 @@ class Producer(TrioClient, Generic[K, V]):
             await self._aborted(transactions, failure)
 
     async def _aborted(self, transactions: Transactions, failure: ClientError) -> NoReturn:
-        from barnabas.client.producer.transactions import TransactionAborted
+        from barnabas.client.producer.transactions import TransactionAborted  # noqa: PLC0415 - saves 20 ms at start
 
         await self._abort(transactions)
         raise TransactionAborted(f"the transaction was aborted: {failure}") from failure
@@ -349,7 +349,6 @@ class Producer(TrioClient, Generic[K, V]):
         self, group: str, member: Generation, offsets: Mapping[Place, int | OffsetAndMetadata]
     ) -> None:
         """Like `send_offsets`, for a consumer that runs elsewhere and gave you its `group_metadata`."""
-        from barnabas.client.groups.committed import OffsetAndMetadata
 
         chosen = {
             place: at if isinstance(at, OffsetAndMetadata) else OffsetAndMetadata(at) for place, at in offsets.items()

@@ -7,8 +7,9 @@ it. A receipt finds the new batch by the record's index.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import Final, TypeAlias
+
+import msgspec
 
 from barnabas.client.errors import ClientError
 from barnabas.client.producer.record_writer import Fields
@@ -19,8 +20,7 @@ _RECORD_OVERHEAD: Final = 21
 """The most bytes that a record has besides its key, value and headers."""
 
 
-@dataclass(frozen=True, slots=True)
-class Written:
+class Written(msgspec.Struct, frozen=True):
     """The batch is in the log. `base_offset` is -1 if the broker did not return it. `append_time_ms` is -1 if it kept
     our time.
     """
@@ -29,8 +29,7 @@ class Written:
     append_time_ms: int = -1
 
 
-@dataclass(frozen=True, slots=True)
-class InPieces:
+class InPieces(msgspec.Struct, frozen=True):
     """The broker accepted none of the batch in this form. These batches replace it, and keep its records in order."""
 
     pieces: tuple[Batch, ...]

@@ -19,6 +19,7 @@ from barnabas.client.wrong_loop import check_trio
 from barnabas.net.addresses import host_port_text
 from barnabas.net.http.client import exchange
 from barnabas.net.http.conversation import Request
+from barnabas.net.tls import TlsNetwork
 from barnabas.net.transport import Network, TcpNetwork, TlsError, Transport
 
 if TYPE_CHECKING:
@@ -171,8 +172,6 @@ def _read(read: Callable[[Any], T], node: _Node, status: int, answer: bytes) -> 
 
 
 def _encrypted(network: Network, tls: RegistryTls) -> Network:
-    from barnabas.net.tls import TlsNetwork
-
     context = security_of(cast("SecuritySettings", {"security_protocol": "SSL", **tls})).tls
     assert context is not None
     return TlsNetwork(network, context)

@@ -169,7 +169,7 @@ class ProtobufSerializer(SchemaSerializer[T]):
         return WithReferences(replace(self._schema, references=references))
 
     async def _imported(self, file: Any) -> tuple[Reference, ...]:
-        from barnabas.client.schemas.protobuf import file_schema
+        from barnabas.client.schemas.protobuf import file_schema  # noqa: PLC0415 - the extra `registry`
 
         found = []
         for each in file.dependencies:

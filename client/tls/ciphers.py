@@ -6,6 +6,7 @@ nothing else in it is refused, and so is a name that means nothing.
 
 from __future__ import annotations
 
+import ctypes
 import re
 import ssl
 import sys
@@ -110,9 +111,7 @@ def _set_tls_13_suites(context: ssl.SSLContext, names: str) -> None:
     if library is None or sys.implementation.name != "cpython" or sys.version_info[:2] > (3, 14):
         return
     try:
-        import ctypes
-
         function = ctypes.PyDLL(library).SSL_CTX_set_ciphersuites
-    except (ImportError, OSError, AttributeError):
+    except (OSError, AttributeError):
         return
     function(ctypes.c_void_p.from_address(id(context) + object.__basicsize__), names.encode())

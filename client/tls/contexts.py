@@ -8,6 +8,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 from typing import Final
 
 from barnabas.client.tls.certificates import CLIENT
@@ -94,8 +95,8 @@ def _reason(error: OSError) -> str | None:
 def _decrypted(key: str, password: str) -> str | None:
     """Java reads keys with ciphers that OpenSSL 3 has dropped, such as PBE-MD5-DES. So does `cryptography`."""
     try:
-        from cryptography.exceptions import UnsupportedAlgorithm
-        from cryptography.hazmat.primitives import serialization
+        from cryptography.exceptions import UnsupportedAlgorithm  # noqa: PLC0415 - the extra `security`
+        from cryptography.hazmat.primitives import serialization  # noqa: PLC0415 - the extra `security`
     except ModuleNotFoundError:
         return None
     try:
@@ -115,8 +116,6 @@ def _as_file(text: str) -> Iterator[str]:
             memory.flush()
             yield str(_OPEN_FILES / str(memory.fileno()))
         return
-    from tempfile import NamedTemporaryFile
-
     with NamedTemporaryFile("w", encoding="utf-8") as file:
         file.write(text)
         file.flush()

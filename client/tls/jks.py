@@ -120,8 +120,8 @@ def _jks_key(data: bytes, password: bytes) -> bytes | None:
 def _jceks_key(data: bytes, password: bytes, salt: bytes, rounds: int) -> bytes | None:
     """PBEWithMD5AndTripleDES: each half of the salt is hashed into half of the cipher's key and first block."""
     try:
-        from cryptography.hazmat.decrepit.ciphers.algorithms import TripleDES
-        from cryptography.hazmat.primitives.ciphers import Cipher, modes
+        from cryptography.hazmat.decrepit.ciphers.algorithms import TripleDES  # noqa: PLC0415 - the extra `security`
+        from cryptography.hazmat.primitives.ciphers import Cipher, modes  # noqa: PLC0415 - the extra `security`
     except ModuleNotFoundError:
         raise BadStore("is a JCEKS store, and these need another package: pip install 'cryptography>=43'") from None
     if rounds > _MOST_ROUNDS:

@@ -39,7 +39,7 @@ def is_pkcs12(content: bytes) -> bool:
 def read_pkcs12(content: bytes, password: str | None, key_password: str | None, *, with_keys: bool) -> Store:
     """Raises BadStore."""
     try:
-        from cryptography.hazmat.primitives import serialization
+        from cryptography.hazmat.primitives import serialization  # noqa: PLC0415 - the extra `security`
     except ModuleNotFoundError:
         raise BadStore("is a PKCS12 store, and these need another package: pip install cryptography") from None
     try:
@@ -80,8 +80,8 @@ def _has_alias(entry: PKCS12Certificate) -> bool:
 
 
 def _open(content: bytes, password: str | None) -> PKCS12KeyAndCertificates | None:
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives.serialization.pkcs12 import load_pkcs12
+    from cryptography.exceptions import UnsupportedAlgorithm  # noqa: PLC0415 - the extra `security`
+    from cryptography.hazmat.primitives.serialization.pkcs12 import load_pkcs12  # noqa: PLC0415 - the extra `security`
 
     try:
         return load_pkcs12(content, None if password is None else password.encode())
@@ -92,8 +92,10 @@ def _open(content: bytes, password: str | None) -> PKCS12KeyAndCertificates | No
 
 
 def _key(encrypted: bytes, password: str | None, store: PKCS12KeyAndCertificates, is_open: bool) -> PrivateKeyTypes:
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives.serialization import load_der_private_key
+    from cryptography.exceptions import UnsupportedAlgorithm  # noqa: PLC0415 - the extra `security`
+    from cryptography.hazmat.primitives.serialization import (  # noqa: PLC0415 - the extra `security`
+        load_der_private_key,
+    )
 
     if store.key is not None and (is_open or not password):
         return store.key
@@ -104,7 +106,7 @@ def _key(encrypted: bytes, password: str | None, store: PKCS12KeyAndCertificates
 
 
 def _belongs(certificate: x509.Certificate, key: PrivateKeyTypes) -> bool:
-    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.exceptions import UnsupportedAlgorithm  # noqa: PLC0415 - the extra `security`
 
     try:
         return certificate.public_key() == key.public_key()
@@ -127,7 +129,7 @@ def _chain(own: x509.Certificate, known: Mapping[x509.Certificate, Certificate])
 
 
 def _has_signed(issuer: x509.Certificate, certificate: x509.Certificate) -> bool:
-    from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
+    from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm  # noqa: PLC0415 - the extra `security`
 
     try:
         certificate.verify_directly_issued_by(issuer)

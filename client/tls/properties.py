@@ -76,7 +76,7 @@ def tls_settings(properties: Mapping[str, str], *, connects: bool = True) -> Tls
 
 def context_of_properties(properties: Mapping[str, str]) -> ssl.SSLContext:
     """A client's context, from the `ssl.` options among those of a login module. Raises TlsMistake."""
-    from barnabas.client.tls.contexts import client_context  # commands without TLS do not load OpenSSL
+    from barnabas.client.tls.contexts import client_context  # noqa: PLC0415 - logins and TLS cost 50 ms at start
 
     if unknown := [name for name in properties if name.startswith("ssl.") and name not in NAMES]:
         raise TlsMistake(unknown[0], "is not a known setting")

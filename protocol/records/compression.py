@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import struct
 import sys
+import zlib
 from collections.abc import Generator, Iterable, Iterator
 from enum import IntEnum
 from functools import cache
@@ -103,7 +104,7 @@ def compress(codec: Compression, data: Buffer, level: int | None = None) -> byte
     """
     if codec is Compression.NONE:
         return memoryview(data)
-    import cramjam
+    import cramjam  # noqa: PLC0415 - saves 1.5 MB
 
     match codec:
         case Compression.GZIP:
@@ -120,7 +121,7 @@ def compress(codec: Compression, data: Buffer, level: int | None = None) -> byte
 
 def compress_pieces(codec: Compression, pieces: Iterable[Buffer], level: int | None = None) -> Iterator[Buffer]:
     """Like `compress`, as a stream: the results together are one frame."""
-    import cramjam
+    import cramjam  # noqa: PLC0415 - saves 1.5 MB
 
     match codec:
         case Compression.NONE:
@@ -189,8 +190,6 @@ def decompress_pieces(codec: Compression, data: Buffer, limit: int, *, lean: boo
 
 
 def _gzip_frame(data: memoryview) -> _Frame:
-    import zlib
-
     decoder, fed = zlib.decompressobj(_GZIP_WINDOW_BITS), 0
     while not decoder.eof:
         chunk: Buffer = decoder.unconsumed_tail
@@ -261,7 +260,7 @@ def _lz4_level(level: int | None) -> int:
 
 
 def _compress_snappy(data: Buffer) -> bytes:
-    import cramjam
+    import cramjam  # noqa: PLC0415 - saves 1.5 MB
 
     view = memoryview(data)
     parts: list[Buffer] = [_XERIAL_HEADER]
@@ -292,7 +291,7 @@ def _snappy_pieces(data: memoryview, limit: int) -> Iterator[memoryview]:
 
 
 def _snappy_block(block: memoryview, limit: int) -> memoryview:
-    import cramjam
+    import cramjam  # noqa: PLC0415 - saves 1.5 MB
 
     try:
         size = cramjam.snappy.decompress_raw_len(block)

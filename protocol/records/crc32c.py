@@ -19,7 +19,7 @@ def _load() -> Callable[[Buffer], int]:
     places = None if package is None else package.submodule_search_locations
     spec = None if places is None else PathFinder.find_spec("_crc32c", list(places))
     if spec is None or spec.loader is None:  # the package has an unusual layout
-        from crc32c import crc32c
+        from crc32c import crc32c  # noqa: PLC0415 - saves 30 ms at start
 
         return crc32c
     module = module_from_spec(spec)

@@ -57,7 +57,7 @@ def compiled(pattern: str) -> Any:
             return re.compile(pattern)
         except (re.error, OverflowError):
             pass
-    import regex
+    import regex  # noqa: PLC0415 - the extra `registry`
 
     tokens = _TOKEN.findall(pattern)
     text, size = _rewritten(tokens, nests=True) or _rewritten(tokens, nests=False) or ("[", 0)

@@ -15,6 +15,7 @@ from typing import Final
 from unicodedata import category
 
 from barnabas.replicated.patterns.charset import ANY, CharSet, union
+from barnabas.replicated.patterns.scripts import SCRIPTS
 
 _DIGITS: Final = CharSet.chars("0123456789")
 _LOWER: Final = CharSet.of([(ord("a"), ord("z"))])
@@ -76,8 +77,6 @@ def unicode_class(name: str) -> CharSet | None:
         return union(_by_category()[name + letter] for letter in _CATEGORIES[name])
     if len(name) == 2 and name[1] in _CATEGORIES.get(name[0], ""):
         return _by_category()[name]
-    from barnabas.replicated.patterns.scripts import SCRIPTS
-
     ranges = SCRIPTS.get(name)
     return None if ranges is None else CharSet.of(map(_range, ranges.split()))
 

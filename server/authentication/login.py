@@ -25,6 +25,7 @@ from barnabas.metadata.users import SCRAM_MECHANISMS, UsersImage, token_credenti
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError
 from barnabas.server.authentication.jaas_settings import find_jaas, required_jaas
 from barnabas.server.authentication.oauthbearer import BEARER, BearerExchange, Claims, TokenRules
+from barnabas.server.authentication.oauthbearer_settings import token_check
 from barnabas.server.authentication.principal import BROKER, Principal
 from barnabas.server.authentication.sasl import (
     PLAIN,
@@ -136,14 +137,15 @@ def _number(value: object) -> int:
 
 
 def _token_check(settings: Settings, listener: str) -> tuple[Callable[[str], Claims], TokenRules]:
-    from barnabas.server.authentication.oauthbearer_settings import token_check  # most nodes take no tokens
-
     return token_check(settings, listener)
 
 
 def _kerberos(settings: Settings, listener: str) -> Callable[[], Exchange]:
     options = required_jaas(settings, listener, GSSAPI).options
-    from barnabas.server.authentication.kerberos import KerberosExchange, KerberosListener  # an optional package
+    from barnabas.server.authentication.kerberos import (  # noqa: PLC0415 - the extra `gssapi`
+        KerberosExchange,
+        KerberosListener,
+    )
 
     return partial(KerberosExchange, KerberosListener(settings, listener, options))
 

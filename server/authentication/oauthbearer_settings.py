@@ -7,6 +7,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from barnabas.client.authentication.token_endpoint import Timeouts, check_address, fetch
+from barnabas.client.authentication.tokens import Renewal, TokenEndpoint
+from barnabas.client.tls.properties import context_of_properties
 from barnabas.server.authentication.jaas_settings import find_jaas
 from barnabas.server.authentication.oauthbearer import BEARER, Claims, TokenRules, unsigned_claims
 from barnabas.server.settings.definitions import Value
@@ -79,8 +81,6 @@ class BearerSettings:
 
     def tls(self) -> ssl.SSLContext:
         """For addresses with https. As in Kafka, the `ssl.` settings for them are options of `sasl.jaas.config`."""
-        from barnabas.client.tls.properties import context_of_properties
-
         try:
             return context_of_properties(self.options())
         except ValueError as error:
@@ -114,7 +114,7 @@ def token_check(settings: Settings, listener: str) -> tuple[Reader, TokenRules]:
         if not own.value(expected) and not own.value(allowed):
             text = f"is required with {_KEYS}, or {allowed}=true: tokens for other services would be accepted"
             raise own.mistake(expected, text)
-    from barnabas.server.authentication.jwks import TokenKeys  # imports all of cryptography
+    from barnabas.server.authentication.jwks import TokenKeys  # noqa: PLC0415 - the extra `security`
 
     audiences = own.value("sasl.oauthbearer.expected.audience")
     assert isinstance(audiences, list)
@@ -156,8 +156,6 @@ def _rules_for_unsigned(own: BearerSettings) -> TokenRules:
 
 def own_token(settings: Settings, listener: str) -> TokenSource:
     """The tokens with which this node logs in to others."""
-    from barnabas.client.authentication.tokens import Renewal, TokenEndpoint
-
     own, name = BearerSettings(settings, listener), "sasl.oauthbearer.token.endpoint.url"
     address, options = own.text(name), own.options()
     handler = "sasl.login.callback.handler.class"

@@ -7,6 +7,7 @@ from typing import Final
 
 from barnabas.protocol import codec
 from barnabas.protocol.errors import RemoteProtocolError
+from barnabas.protocol.messages.default_principal_data import DefaultPrincipalData
 
 _VERSION_BYTES: Final = 2
 
@@ -25,8 +26,6 @@ class Principal:
 
     def to_bytes(self) -> bytes:
         """The encoding that brokers send to controllers: the version, then the message."""
-        from barnabas.protocol.messages.default_principal_data import DefaultPrincipalData
-
         version = DefaultPrincipalData.VERSIONS[1]
         data = DefaultPrincipalData(type=self.type, name=self.name, token_authenticated=self.token_authenticated)
         return version.to_bytes(_VERSION_BYTES, "big") + codec.encode(data, version)
@@ -34,8 +33,6 @@ class Principal:
     @classmethod
     def from_bytes(cls, data: bytes | memoryview) -> Principal:
         """The opposite of `to_bytes`. RemoteProtocolError if it is malformed or has an unknown version."""
-        from barnabas.protocol.messages.default_principal_data import DefaultPrincipalData
-
         version, (lowest, highest) = int.from_bytes(data[:_VERSION_BYTES], "big"), DefaultPrincipalData.VERSIONS
         if len(data) < _VERSION_BYTES or not lowest <= version <= highest:
             raise RemoteProtocolError("a principal of an unknown version")

@@ -56,7 +56,7 @@ def audit_log(
     names = ("barnabas.audit.log.file", "barnabas.audit.topic")
     if all(settings.optional_str(name) is None for name in names):
         return None
-    from barnabas.server.audit.log import AuditLog  # most nodes have none
+    from barnabas.server.audit.log import AuditLog  # noqa: PLC0415 - saves 40 ms at start
 
     return AuditLog(settings, environment, image, writes_to_topic=node == "broker")
 
@@ -74,8 +74,8 @@ def permission_guard(
     found, noting = authorizer(settings), None if audit is None else audit.noting
     if found is None:
         return noting
-    from barnabas.server.authorization.guard import PermissionGuard  # most nodes have no authorizer
-    from barnabas.server.authorization.refused_nodes import RefusedNodes
+    from barnabas.server.authorization.guard import PermissionGuard  # noqa: PLC0415 - saves 40 ms at start
+    from barnabas.server.authorization.refused_nodes import RefusedNodes  # noqa: PLC0415 - saves 40 ms at start
 
     nodes = RefusedNodes()
 

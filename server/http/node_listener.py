@@ -29,9 +29,9 @@ async def bind_pages(
     address = http_address(settings)
     if address is None:
         return None
-    from barnabas.server.http.control_password import behind_password
-    from barnabas.server.http.node_pages import node_pages, show
-    from barnabas.server.http.server import HttpServer
+    from barnabas.server.http.control_password import behind_password  # noqa: PLC0415 - saves 20 ms at start
+    from barnabas.server.http.node_pages import node_pages, show  # noqa: PLC0415 - saves 20 ms at start
+    from barnabas.server.http.server import HttpServer  # noqa: PLC0415 - saves 20 ms at start
 
     controls = behind_password(others(), settings)
     http = HttpServer(network, address, show(node_pages(metrics, missing, status), controls))

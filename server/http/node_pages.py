@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import replace
 from functools import partial
 from typing import Final
+
+from msgspec.structs import replace
 
 from barnabas.server.http.router import Router, path_parts
 from barnabas.server.http.server import Answer, Handler, HttpRequest, json_answer, text_answer

@@ -10,16 +10,16 @@ first route that fits wins.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from typing import Final, Generic, TypeVar
+
+import msgspec
 
 T = TypeVar("T")
 
 _ANY: Final = "*"
 
 
-@dataclass(frozen=True, slots=True)
-class Match(Generic[T]):
+class Match(msgspec.Struct, Generic[T], frozen=True):
     """A route, its value in the router's table, and the parts of the path that its names stand for."""
 
     route: str

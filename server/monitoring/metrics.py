@@ -160,7 +160,11 @@ class Metrics:
 
 
 def _text(families: Iterable[Metric]) -> bytes:
-    from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
+    from prometheus_client import (  # noqa: PLC0415 - saves 40 ms at start
+        CollectorRegistry,
+        ProcessCollector,
+        generate_latest,
+    )
 
     registry = CollectorRegistry(auto_describe=False)
     registry.register(_Collected(families))
@@ -200,7 +204,7 @@ def that_fit(items: Iterable[T], most: int, length: Callable[[T], int]) -> Itera
 
 def family_of(kind: str, name: str, text: str, samples: Iterable[tuple[dict[str, str], float]]) -> Metric:
     """A gauge or counter from labels and values. The labels may differ from sample to sample."""
-    from prometheus_client.metrics_core import Metric
+    from prometheus_client.metrics_core import Metric  # noqa: PLC0415 - saves 40 ms at start
 
     family = Metric(name, text, kind)
     full_name = f"{name}_total" if kind == "counter" else name
@@ -215,7 +219,10 @@ def _labelled(family: Metric, labels: Mapping[str, str]) -> Metric:
 
 
 def _family(kind: str, name: str, text: str, reading: Reading, labels: Sequence[str]) -> Metric:
-    from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily
+    from prometheus_client.metrics_core import (  # noqa: PLC0415 - saves 40 ms at start
+        CounterMetricFamily,
+        GaugeMetricFamily,
+    )
 
     family = (GaugeMetricFamily if kind == "gauge" else CounterMetricFamily)(name, text, labels=labels)
     for values, value in (reading if isinstance(reading, Mapping) else {(): reading}).items():
@@ -226,7 +233,7 @@ def _family(kind: str, name: str, text: str, reading: Reading, labels: Sequence[
 def _histogram_family(
     name: str, text: str, histograms: Mapping[tuple[str, ...], Histogram], labels: Sequence[str]
 ) -> Metric:
-    from prometheus_client.metrics_core import HistogramMetricFamily
+    from prometheus_client.metrics_core import HistogramMetricFamily  # noqa: PLC0415 - saves 40 ms at start
 
     family = HistogramMetricFamily(name, text, labels=labels)
     bounds = [str(bound) for bound in LATENCY_BOUNDS] + ["+Inf"]

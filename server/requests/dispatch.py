@@ -23,6 +23,7 @@ from barnabas.protocol import codec, framing
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError, RemoteProtocolError
 from barnabas.protocol.framing import RequestHeader
+from barnabas.protocol.messages.api_versions import ApiVersionsResponse
 from barnabas.protocol.messages.index import APIS as API_NAMES
 from barnabas.server.authentication.principal import Principal
 from barnabas.server.late_imports import import_late
@@ -324,8 +325,6 @@ class ApiTable:
     def _handle_api_versions(self, request: Request[ApiVersionsRequest]) -> None:
         # v3 added the client's software and features, v4 features whose lowest level is 0 (KAFKA-17492), and v5 the
         # node that the client expects.
-        from barnabas.protocol.messages.api_versions import ApiVersionsResponse
-
         version, body = request.version, request.body
         if version >= 3:
             name, software_version = body.client_software_name, body.client_software_version
@@ -366,8 +365,6 @@ class ApiTable:
 
     def _known_api_versions(self) -> ResponseMessage:
         """The answer to ApiVersions in an unknown version: in v0, with the versions of ApiVersions itself."""
-        from barnabas.protocol.messages.api_versions import ApiVersionsResponse
-
         api = self._apis[ApiKey.API_VERSIONS]
         own = ApiVersionsResponse.ApiVersion(api_key=api.key, min_version=api.min_version, max_version=api.max_version)
         return ApiVersionsResponse(error_code=ErrorCode.UNSUPPORTED_VERSION, api_keys=[own])
@@ -381,8 +378,10 @@ def _login_handler(name: str) -> Handler:
 
 def _take_bare(connection: Connection, login: Login, frame: memoryview) -> None:
     """Handle a SASL message without a header. The answer has no header either, and no field for an error."""
-    from barnabas.server.authentication.oauthbearer import KeysAreOld
-    from barnabas.server.authentication.sasl import LoginRefused
+    from barnabas.server.authentication.oauthbearer import (  # noqa: PLC0415 - logins and TLS cost 50 ms at start
+        KeysAreOld,
+    )
+    from barnabas.server.authentication.sasl import LoginRefused  # noqa: PLC0415 - logins and TLS cost 50 ms at start
 
     announced = login.announced_refusal
     try:

@@ -63,7 +63,7 @@ def parse_subscription(settings: Mapping[str, str]) -> Subscription:
 
 
 def _parse_match(items: Iterable[str]) -> dict[str, Pattern]:
-    from barnabas.replicated.patterns import Pattern, PatternError
+    from barnabas.replicated.patterns import Pattern, PatternError  # noqa: PLC0415 - saves 7 ms at start
 
     match: dict[str, Pattern] = {}
     for item in items:

@@ -7,15 +7,17 @@ Each is reported on its own line, with its location. `unread` lists the settings
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from difflib import get_close_matches
 from itertools import chain, starmap
 from operator import itemgetter
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
+from typing import Final, TypeAlias, TypeVar
 
 import msgspec
 from msgspec.structs import replace
 
 from barnabas.protocol.errors import LocalProtocolError
+from barnabas.server.settings.config_providers import ConfigProviders
 from barnabas.server.settings.definitions import Definition, Value, is_unneeded, node_definitions, value_text
 from barnabas.server.settings.properties import BACKSLASH_HINT, may_be_secret, read_properties
 from barnabas.server.settings.provided_values import hidden
@@ -28,9 +30,6 @@ from barnabas.server.settings.variables import (
     password_files,
     read_password,
 )
-
-if TYPE_CHECKING:
-    from barnabas.server.settings.config_providers import ConfigProviders
 
 T = TypeVar("T")
 
@@ -325,8 +324,6 @@ def _resolved(given: list[Given]) -> tuple[ConfigProviders | None, list[Given]]:
     values = {entry.name: entry.text for entry in given}
     if not values.get(CONFIG_PROVIDERS):
         return None, given
-    from barnabas.server.settings.config_providers import ConfigProviders  # rarely needed, and starting should be quick
-
     place = next(entry.place for entry in reversed(given) if entry.name == CONFIG_PROVIDERS)
     try:
         providers = ConfigProviders(values)
@@ -353,8 +350,6 @@ def _illegal(entry: Given, definition: Definition, error: ValueError) -> str:
 
 
 def _unknown(name: str, definitions: Mapping[str, Definition]) -> str:
-    from difflib import get_close_matches  # rarely needed, and starting should be quick
-
     nearest = get_close_matches(name, definitions, n=1, cutoff=0.6)
     if not nearest and may_be_secret(name):
         return f"this line is not a setting; {BACKSLASH_HINT}"

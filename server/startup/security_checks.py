@@ -8,6 +8,7 @@ mechanism or a role that this node does not have is only logged, because nodes o
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from difflib import get_close_matches
 from typing import Final, NamedTuple
 
 from barnabas.server.settings.definitions import node_definitions
@@ -222,6 +223,4 @@ def _listener_names(settings: Settings) -> list[str]:
 
 
 def _nearest(name: str, candidates: list[str]) -> str | None:
-    from difflib import get_close_matches  # rarely needed, and starting should be quick
-
     return next(iter(get_close_matches(name, candidates, n=1, cutoff=0.85)), None)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from difflib import get_close_matches
 from typing import Final
 
 from barnabas.client.tls.certificates import CLIENT, SERVER
@@ -95,8 +96,6 @@ class Profile:
         for given in self._settings.given:
             name = given.removeprefix(self._prefix)
             if name != given and name.startswith("ssl.") and name not in ALL_NAMES:
-                from difflib import get_close_matches
-
                 hint = "".join(f"; did you mean {each}?" for each in get_close_matches(name, ALL_NAMES, n=1))
                 raise self.mistake(name, f"is not a known setting{hint}")
 

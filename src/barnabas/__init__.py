@@ -8,6 +8,6 @@ from __future__ import annotations
 def __getattr__(name: str) -> str:
     if name != "__version__":
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from importlib.metadata import version  # takes longer to import than a node has
+    from importlib.metadata import version  # noqa: PLC0415 - saves 25 ms at start
 
     return version(__name__)

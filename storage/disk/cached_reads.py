@@ -5,6 +5,7 @@ Python offers this as `os.preadv`, except in builds for old systems such as cond
 
 from __future__ import annotations
 
+import ctypes
 import os
 import sys
 from collections.abc import Callable
@@ -27,7 +28,6 @@ def by_c_library() -> ReadCached | None:
     """On Linux with glibc 2.26 or newer."""
     if sys.platform != "linux":
         return None
-    import ctypes  # most Python builds never need it
 
     class Piece(ctypes.Structure):
         _fields_ = (("base", ctypes.c_void_p), ("size", ctypes.c_size_t))

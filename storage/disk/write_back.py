@@ -6,6 +6,7 @@ waits, and so may a write that only goes to memory. This module makes nothing du
 
 from __future__ import annotations
 
+import ctypes
 import sys
 from collections.abc import Callable
 from functools import cache
@@ -34,8 +35,6 @@ def _sync_file_range() -> Callable[[int, int, int, int], int] | None:
     """Linux's function, which Python's `os` lacks."""
     if sys.platform != "linux":
         return None
-    import ctypes
-
     found = getattr(ctypes.CDLL(None), "sync_file_range", None)
     if found is not None:
         found.argtypes = (ctypes.c_int, ctypes.c_int64, ctypes.c_int64, ctypes.c_uint)
