@@ -65,6 +65,9 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     def __eq__(self, other: object) -> bool:
         return isinstance(other, PartitionImage) and self.to_record() == other.to_record()
 
+    def __hash__(self) -> int:
+        return hash((self.topic_id, self.index, self.partition_epoch))
+
     @classmethod
     def from_record(cls, record: PartitionRecord, number: int) -> PartitionImage:
         """The partition that this record describes, with the dense number given to it."""
