@@ -47,7 +47,7 @@ def warm(driver: Driver, most_seconds: float) -> WarmUp:
     driver.lead_in(0)
     least = driver.cluster.contender.least_warm_seconds
     most = most_seconds if least else min(most_seconds, MOST_WITHOUT_JIT)
-    warmed = warm_up(partial(driver.window, WINDOW_SECONDS), least, most)
+    warmed = warm_up(partial(driver.window, WINDOW_SECONDS), least, most, paced=driver.load.paced)
     state = "steady" if warmed.steady else "NOT steady"
     print(f"  {driver.cluster.name}: {state} after {warmed.seconds:.0f} s", file=sys.stderr, flush=True)
     return warmed

@@ -65,8 +65,8 @@ def measure(server: Server, work: Callable[[], tuple[float, list[float]]]) -> Wi
     return Window(count, seconds, cpu, max(0.0, server.compiler_seconds() - compiler), latencies)
 
 
-def is_steady(windows: Sequence[Window]) -> bool:
-    """Whether the latest windows show a warm server."""
+def is_steady(windows: Sequence[Window], *, paced: bool = False) -> bool:
+    """Whether the latest windows show a warm server. The rate of a `paced` load says nothing about that."""
     span = min(MOST_SPAN, max(LEAST_SPAN, len(windows) // 3))
     if len(windows) < 2 * span:
         return False
@@ -77,7 +77,7 @@ def is_steady(windows: Sequence[Window]) -> bool:
         return abs(new - old) <= TOLERANCE * old
 
     compiling = sum(w.compiler_seconds for w in latest) > COMPILER_SHARE * sum(w.cpu_seconds for w in latest)
-    return same(lambda w: w.rate) and same(lambda w: w.cost) and not compiling
+    return (paced or same(lambda w: w.rate)) and same(lambda w: w.cost) and not compiling
 
 
 def warm_up(
@@ -85,13 +85,15 @@ def warm_up(
     least_seconds: float = 0.0,
     most_seconds: float = MOST_SECONDS,
     clock: Callable[[], float] = time.monotonic,
+    *,
+    paced: bool = False,
 ) -> WarmUp:
-    """Run windows until they are steady, or until `most_seconds` have passed on the clock."""
+    """Run windows until they are steady, or until `most_seconds` have passed and there are enough to tell."""
     windows: list[Window] = []
     began = clock()
     while True:
         windows.append(window())
         passed = clock() - began
-        steady = passed >= least_seconds and is_steady(windows)
-        if steady or passed >= most_seconds:
+        steady = passed >= least_seconds and is_steady(windows, paced=paced)
+        if steady or (passed >= most_seconds and len(windows) >= 2 * LEAST_SPAN):
             return WarmUp(sum(w.seconds for w in windows), steady, windows)

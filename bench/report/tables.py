@@ -40,7 +40,8 @@ class Row:
             return ""
         ratio = round(self.values[ours] / self.values[theirs], 2)
         loses = ratio < 1 if self.more_is_better else ratio > 1
-        return f"**{ratio:.2f}**" if loses else f"{ratio:.2f}"
+        text = f"**{ratio:.2f}**" if loses else f"{ratio:.2f}"
+        return text + UNSTEADY * (theirs in self.unsteady)
 
 
 def number(value: float) -> str:

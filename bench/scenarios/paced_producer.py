@@ -64,6 +64,7 @@ def main(bootstrap: str, topic: str) -> None:
         producer.poll(0)
         if select.select([sys.stdin], [], [], 0)[0]:
             if not sys.stdin.readline():
+                producer.flush(60)
                 return
             print(json.dumps(times_ms), flush=True)
             times_ms.clear()

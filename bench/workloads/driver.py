@@ -59,16 +59,16 @@ class Driver:
 
     def __init__(self, cluster: Cluster, load: Load, process: ProcessPoolExecutor) -> None:
         self.cluster = cluster
-        self._load = load
+        self.load = load
         self._process = process
         self._topic: str | None = None
 
     def lead_in(self, seconds: float) -> None:
         """Run the load unmeasured: clients connect, and nodes catch up with the timers that they missed."""
         if self._topic is None:
-            self._topic = f"{self._load.name}.{next(_numbers)}"
+            self._topic = f"{self.load.name}.{next(_numbers)}"
             if self.cluster.name != LIMIT:
-                topics.create(self.cluster, self._topic, self._load.partitions)
+                topics.create(self.cluster, self._topic, self.load.partitions)
         self._work(self._topic, seconds)
 
     def window(self, seconds: float) -> Window:
@@ -88,7 +88,7 @@ class Driver:
 
     def end_turn(self) -> None:
         """Leave no data that the kernel would write to the disk during another contender's turn."""
-        if self._load.bulk:
+        if self.load.bulk:
             self.drop_topic()
 
     def drop_topic(self) -> None:
@@ -97,7 +97,7 @@ class Driver:
         self._topic = None
 
     def _work(self, topic: str, seconds: float) -> Work:
-        running = self._process.submit(_run, self._load, self.cluster.bootstrap, topic, seconds)
+        running = self._process.submit(_run, self.load, self.cluster.bootstrap, topic, seconds)
         while not wait([running], timeout=1).done:
             self.cluster.check_alive()
         return running.result()
@@ -110,7 +110,7 @@ class CompactionDriver(Driver):
         """Writing the log serves as the lead-in."""
 
     def window(self, seconds: float) -> Window:
-        topic = self._topic = f"{self._load.name}.{next(_numbers)}"
+        topic = self._topic = f"{self.load.name}.{next(_numbers)}"
         topics.create(self.cluster, topic, 1, COMPACTED)
         self._work(topic, 0)
         *closed, active = sorted((self.cluster.data(1) / f"{topic}-0").glob("*.log"))

@@ -52,6 +52,10 @@ def test_steadiness(windows, steady):
     assert is_steady(windows) is steady
 
 
+def test_the_rate_of_a_paced_load_does_not_count():
+    assert is_steady([window(rate=rate) for rate in (700, 800, 900, 1000)], paced=True)
+
+
 def test_a_jvm_is_not_billed_for_its_compilers():
     assert window(100, compiling=0.04).cost == pytest.approx(96e-6)
 
@@ -120,7 +124,7 @@ def test_the_cpu_table_marks_losses_and_unsteady_figures(results):
         "| server CPU | Barnabas | without C | Kafka | limit | ours ÷ Kafka | without C ÷ Kafka | goal |",
         "|---|---:|---:|---:|---:|---:|---:|---:|",
         "| one record a request, pipelined, µs a request | 30.0 | 90.0 | 60.0 | 5.00 | 0.50 | **1.50** | 0.70 |",
-        "| compaction, records of 200 B, s a GB | 3.00 |  | 2.00† |  | **1.50** |  | 1.00 |",
+        "| compaction, records of 200 B, s a GB | 3.00 |  | 2.00† |  | **1.50**† |  | 1.00 |",
         "",
         "† Not yet steady when its time to warm up ran out.",
     ]
