@@ -8,7 +8,7 @@ from pathlib import Path
 
 from bench.report import tables
 from bench.report.results import Results
-from bench.servers.contenders import KAFKA, ROOT
+from bench.servers.contenders import KAFKA, PURE, ROOT
 
 PAGES = (ROOT / "README.md", ROOT / "docs" / "reference" / "performance.md")
 _BLOCK = re.compile(r"<!-- bench: (\S+) -->\n.*?<!-- /bench -->", re.DOTALL)
@@ -29,6 +29,8 @@ def publish(results: Results, pages: tuple[Path, ...] = PAGES) -> None:
     """Rewrite all pages, or none. Raises Incomplete."""
     if KAFKA not in results.versions:
         raise Incomplete("the run was made without Apache Kafka")
+    if PURE not in results.versions:
+        raise Incomplete("the run was made without the compiled module")
     if results.failures:
         raise Incomplete(f"these steps failed: {', '.join(results.failures)}; repeat them with --add")
     blocks = tables.blocks(results)

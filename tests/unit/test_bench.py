@@ -113,7 +113,7 @@ def results():
     clients = {"barnabas.client": {"produce, records/s": 100.0}, "aiokafka": {"produce, records/s": 200.0}}
     return Results(
         "2 cores",
-        {"Barnabas": "barnabas 1", "Kafka": "Apache Kafka 4"},
+        {"Barnabas": "barnabas 1", "without C": "barnabas 1 in Python", "Kafka": "Apache Kafka 4"},
         {1: {"compaction": compaction, "pipelined": pipelined}, 3: {"pipelined": pipelined}},
         {tables.NODE_TABLE: ours_and_theirs, tables.CLIENT_TABLE: clients},
     )
@@ -188,6 +188,7 @@ def test_publishing_fills_the_real_pages_and_changes_nothing_else(results, copie
     [
         pytest.param(lambda results: results.loads.pop(3), id="a table is missing"),
         pytest.param(lambda results: results.versions.pop("Kafka"), id="without Kafka"),
+        pytest.param(lambda results: results.versions.pop("without C"), id="without the compiled module"),
         pytest.param(lambda results: results.failures.update(kill="no leader"), id="a step failed"),
     ],
 )
