@@ -11,15 +11,16 @@ input. Two rules of `Transport` shape the design:
 
 from __future__ import annotations
 
+import errno
 import os
 import ssl
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Any, Final, cast
 
 from barnabas.net.addresses import host_port_text
 from barnabas.net.transport import BACKLOG, Listener, Network, TlsError, Transport
-from barnabas.protocol.types import FileSlice, Part
+from barnabas.protocol.types import Buffer, FileSlice, Part
 
 _PIECE: Final = 16 * 1024
 """The most that one TLS record holds."""
@@ -147,20 +148,15 @@ class TlsTransport:
             return 0
         skip, self._promised = self._promised, 0
         taken = skip
-        for part in parts:
-            length = len(part)
-            while skip < length:
-                piece = _piece(part, skip)
-                try:
-                    self._ssl.write(piece)
-                except ssl.SSLError as error:
-                    raise TlsError(_reason(error)) from None
-                if not self._flush_nowait():
-                    self._promised = len(piece)
-                    return taken
-                skip += len(piece)
-                taken += len(piece)
-            skip -= length
+        for piece in _pieces(parts, skip):
+            try:
+                self._ssl.write(piece)
+            except ssl.SSLError as error:
+                raise TlsError(_reason(error)) from None
+            if not self._flush_nowait():
+                self._promised = len(piece)
+                break
+            taken += len(piece)
         return taken
 
     def _flush_nowait(self) -> bool:
@@ -235,10 +231,33 @@ _HUNG_UP: Final = (
 )
 
 
+def _pieces(parts: Sequence[Part], skip: int) -> Iterator[Buffer]:
+    """The bytes after the first `skip`, in pieces for one TLS record each. Small parts share a record."""
+    gathered = bytearray()
+    for part in parts:
+        length = len(part)
+        while skip < length:
+            piece = _piece(part, skip)
+            skip += len(piece)
+            if len(gathered) + len(piece) > _PIECE:
+                yield gathered
+                gathered = bytearray()
+            if len(piece) == _PIECE:
+                yield piece
+            else:
+                gathered += piece
+        skip -= length
+    if gathered:
+        yield gathered
+
+
 def _piece(part: Part, skip: int) -> bytes | memoryview:
-    if isinstance(part, FileSlice):
-        return os.pread(part.fd, min(_PIECE, part.size - skip), part.offset + skip)
-    return memoryview(part)[skip : skip + _PIECE]
+    if not isinstance(part, FileSlice):
+        return memoryview(part)[skip : skip + _PIECE]
+    data = os.pread(part.fd, min(_PIECE, part.size - skip), part.offset + skip)
+    if not data:
+        raise OSError(errno.EIO, f"the file ends {part.size - skip} bytes before the range that is being sent")
+    return data
 
 
 def _reason_for_client(error: ssl.SSLError) -> str:

@@ -11,7 +11,7 @@ class RequestMemory:
     """A request may begin while less than `limit` bytes are taken, so one request may exceed the limit. Others wait in
     the order in which they came.
 
-    Small requests do not count, because they are read whole at once.
+    A request that one read brings whole, which takes at most 128 KiB, does not count.
     """
 
     def __init__(self, limit: int) -> None:

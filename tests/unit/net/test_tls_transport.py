@@ -191,3 +191,21 @@ async def test_on_sockets(nursery: trio.Nursery) -> None:
         assert await receive_all(client, len(data)) == data
     client.close()
     listener.close()
+
+
+async def test_small_parts_leave_with_one_send(monkeypatch: pytest.MonkeyPatch) -> None:
+    client, server = await encrypted_pair()
+    sends, original = [], type(server.below).send_nowait
+    monkeypatch.setattr(type(server.below), "send_nowait", lambda *args: sends.append(args) or original(*args))
+    parts = [b"%050d" % number for number in range(40)]
+    assert server.send_nowait(parts) == 2000
+    assert len(sends) == 1
+    assert await receive_all(client, 2000) == b"".join(parts)
+
+
+async def test_a_file_that_was_cut_meanwhile_is_an_error(tmp_path: Path) -> None:
+    _, server = await encrypted_pair()
+    path = tmp_path / "segment"
+    path.write_bytes(b"short")
+    with path.open("rb") as file, pytest.raises(OSError, match="the file ends 5 bytes before"):
+        server.send_nowait([FileSlice(file.fileno(), 0, 10)])
