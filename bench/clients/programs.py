@@ -24,6 +24,7 @@ BATCH = 1 << 17
 CHUNK = 300
 SECONDS = 0.8
 ONE_SECONDS = 0.5
+LEAST_LAPS = 200
 
 
 def messages(size: int) -> list[tuple[bytes, bytes]]:
@@ -56,7 +57,7 @@ class Stopwatch:
 
     @property
     def goes_on(self) -> bool:
-        return self._began < self._until
+        return self._began < self._until or len(self._times) < LEAST_LAPS
 
     def lap(self) -> None:
         now = time.perf_counter()
