@@ -1,4 +1,4 @@
-"""What Produce needs besides its partitions: joint writes, the wait for acks, producer ids and schema validation.
+"""What Produce needs besides its partitions: the wait for acks, producer ids and schema validation.
 
-`handlers/records/produce.py` uses it. It writes to a log only through its partition.
+`handlers/records/produce.py` uses it. It writes no log itself.
 """

@@ -17,10 +17,10 @@ from unittest import mock
 from barnabas.broker.coordinators.shard import Shard
 from barnabas.broker.fetch.delayed_fetch import PendingFetch
 from barnabas.broker.fetch.fetch_session import FetchSessionCache
+from barnabas.broker.handlers.records.joint_write import JointWrite
 from barnabas.broker.partitions.follower import FollowerRole
 from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.broker.partitions.partition import Partition
-from barnabas.broker.produce.joint_write import JointWrite
 from barnabas.broker.replicas.replica_manager import ReplicaManager
 from barnabas.client.producer.accumulator import Batcher
 from barnabas.client.producer.transactions import ProducerFenced, Transactions

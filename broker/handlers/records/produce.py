@@ -3,8 +3,8 @@
 v7: zstd. v8: `record_errors` and messages. v10: the answer names the new leader (KIP-951). v12: transactions as of
 KIP-890. v13: topics by id.
 
-The batches that one read brought are written together (`broker/produce/joint_write.py`). They are in the log before the
-connection reads again or handles another API, so a producer's batches keep their order. Only the answer waits.
+The batches that one read brought are written together (`joint_write.py`). They are in the log before the connection
+reads again or handles another API, so a producer's batches keep their order. Only the answer waits.
 If a batch is refused with a retriable error, the producer's following batches are refused too
 (`broker/partitions/refused_batches.py`).
 
@@ -21,13 +21,13 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from barnabas.broker.handlers.records.joint_write import JointWrite
 from barnabas.broker.metadata.leader_hints import LeaderHints
 from barnabas.broker.partitions.first_records import LONGEST_HOLD
 from barnabas.broker.partitions.partition import ACKS_ALL
 from barnabas.broker.partitions.refused_batches import RefusedBatches
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.produce.delayed_produce import AwaitedOffset, PendingProduce
-from barnabas.broker.produce.joint_write import JointWrite
 from barnabas.broker.produce.record_checks import RecordChecks
 from barnabas.broker.transactions.verification import Operation, as_produce_error
 from barnabas.metadata.topic_names import INTERNAL_TOPICS

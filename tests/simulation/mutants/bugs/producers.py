@@ -6,8 +6,8 @@ import errno
 from collections.abc import Callable
 from typing import Any, Final
 
+from barnabas.broker.handlers.records.joint_write import JointWrite
 from barnabas.broker.partitions.refused_batches import RefusedBatches
-from barnabas.broker.produce.joint_write import JointWrite
 from barnabas.broker.produce.record_checks import RecordChecks
 from barnabas.server.requests.response_order import Pipeline
 from barnabas.storage.log.partition_log import PartitionLog
@@ -16,9 +16,9 @@ from tests.simulation.world.disk import SimulatedFile
 
 
 def _run_short_in_joint_writes(original, file, buffers, position):
-    """The system has no memory for a write of five batches, once it has taken the first two. The disk stays in use."""
-    if len(buffers) == 5:
-        original(file, buffers[:2], position)
+    """The system has no memory for a write of several batches, once it has taken the first. The disk stays in use."""
+    if len(buffers) > 1:
+        original(file, buffers[:1], position)
         raise file.disk.error(file.path, errno.ENOMEM)
     original(file, buffers, position)
 
