@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping
 
+from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from bench.servers.cluster import NOTHING, Cluster
@@ -40,7 +41,13 @@ def wait_in_sync(cluster: Cluster, topic: str, admin: AdminClient) -> None:
     """Return when every partition has a leader, and all its replicas are in sync."""
 
     def in_sync() -> bool:
-        found = admin.list_topics(topic, timeout=TIMEOUT).topics[topic].partitions.values()
+        cluster.check_alive()
+        try:
+            found = admin.list_topics(topic, timeout=TIMEOUT).topics[topic].partitions.values()
+        except KafkaException as error:
+            if error.args[0].code() != KafkaError._TRANSPORT:
+                raise
+            return False  # the client gave up on a node that is starting, or busy with thousands of new partitions
         return bool(found) and all(p.leader >= 0 and len(p.isrs) == cluster.replicas for p in found)
 
     wait_until(in_sync, f"the replicas of {topic}")
