@@ -213,7 +213,7 @@ def test_the_longest_lifetime_that_the_setting_allows():
 @pytest.mark.parametrize(("name", "found"), [("alice", 1), ("bob", 1), ("carol", 1), ("dora", 0)])
 def test_a_token_is_found_by_its_owner_its_renewer_and_its_requester(cluster, name, found):
     create(cluster, CAROL, owner_principal_type="User", owner_principal_name="alice")
-    parts = SimpleNamespace(cache=cluster, settings=Settings.of({"delegation.token.secret.key": "s"}))
+    parts = SimpleNamespace(cache=cluster, config=SimpleNamespace(delegation_token_secret="s"))
     body = Describe(owners=[Describe.DescribeDelegationTokenOwner(principal_type="User", principal_name=name)])
     answers = []
     request = SimpleNamespace(body=body, connection=SimpleNamespace(principal=CAROL), reply=answers.append)
