@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 MAX_VERSION = 0x7FFF
 """The upper end of an open-ended version range."""
+_SECRETS = ("auth_bytes", "salted_password", "hmac")
 
 FieldFacts = tuple[
     str,  # attribute
@@ -42,6 +43,10 @@ class Struct(msgspec.Struct, gc=False):
         fields = ", ".join(f"{field[0]}={_short(field[0], getattr(self, field[0]))}" for field in self.FIELDS)
         return f"{type(self).__name__}({fields})"
 
+    def __rich_repr__(self) -> list[tuple[str, Any]]:
+        # rich prefers this method to `__repr__`, for example in tracebacks. msgspec's own would show the secrets.
+        return [(name, getattr(self, name)) for name in self.__struct_fields__ if name not in _SECRETS]
+
 
 class Message(Struct):
     """A whole message. `VERSIONS` is the first and last valid version, (0, -1) if Kafka dropped them all."""
@@ -66,8 +71,7 @@ class ResponseMessage(Message):
 
 
 def _short(name: str, value: object) -> str:
-    is_secret = name in ("auth_bytes", "salted_password", "hmac")
-    if isinstance(value, bytes | bytearray | memoryview) and (len(value) > 32 or is_secret):
+    if isinstance(value, bytes | bytearray | memoryview) and (len(value) > 32 or name in _SECRETS):
         return f"<{len(value)} bytes>"
     if isinstance(value, memoryview):
         return repr(bytes(value))

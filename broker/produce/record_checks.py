@@ -23,7 +23,7 @@ import trio
 
 from barnabas.protocol.errors import WireError
 from barnabas.protocol.records.batch import COMPRESSION_MASK, RecordBatch
-from barnabas.protocol.records.compression import DECOMPRESSORS
+from barnabas.protocol.records.compression import COMPRESSOR, DECOMPRESSORS
 from barnabas.protocol.records.loops import COMPILED
 from barnabas.server.environment import Threads
 from barnabas.server.late_imports import import_late
@@ -54,6 +54,8 @@ class RecordChecks:
         codec = batch.attributes & COMPRESSION_MASK
         if codec in _LIBRARIES:
             import_late(_LIBRARIES[codec])  # this import works even if no file descriptor is left
+        if rules.compression is not None:
+            import_late(COMPRESSOR)
         if self._lanes and lane in self._lanes:
             return None
         budget = min(_FREE_BYTES + _RATIO * batch.size, _TURN_BYTES) if codec else 0

@@ -51,12 +51,21 @@ class Timeouts:
 
 def check_address(address: str, environment: Mapping[str, str] = os.environ) -> None:
     """Raise ValueError with the reason if this address may not be fetched."""
-    scheme = urlsplit(address).scheme
-    if scheme not in ("http", "https", "file"):
+    parts = urlsplit(address)
+    if parts.scheme not in ("http", "https", "file"):
         raise ValueError(f"{address} begins neither with https:// nor with http:// or file://")
+    if parts.scheme != "file" and not _has_host_and_port(parts):
+        raise ValueError(f"{address} has no valid host and port")
     allowed = (system_property(ALLOWED, environment) or "").split(",")
     if address not in map(str.strip, allowed):
         raise ValueError(f"{address} is not allowed: start the program with {as_option(ALLOWED, address)}")
+
+
+def _has_host_and_port(parts: SplitResult) -> bool:
+    try:
+        return bool((parts.hostname or "").encode("idna")) and parts.port != 0
+    except ValueError:
+        return False
 
 
 async def fetch(

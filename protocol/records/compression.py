@@ -64,6 +64,8 @@ class Compression(IntEnum):
             raise ValueError(f"no compression is called {name!r}") from None
 
 
+COMPRESSOR = "cramjam"
+"""The module that compresses all codecs."""
 DECOMPRESSORS = {
     Compression.GZIP: "zlib",
     Compression.SNAPPY: "cramjam",

@@ -35,6 +35,8 @@ if TYPE_CHECKING:
 
 log = get_logger("barnabas.server.http")
 
+_SCHEME_AND_HOST: Final = re.compile(r"^https?://[^/]*/?", re.IGNORECASE)
+"""A request may name a whole URL instead of a path (RFC 9112, section 3.2.2)."""
 _MAX_HEAD_BYTES: Final = 16 * 1024
 _READ_BYTES: Final = 4096
 _BYTES_FOR_PATIENCE: Final = 256 * 1024
@@ -83,7 +85,7 @@ class HttpRequest:
     def __init__(self, head: h11.Request, read: Callable[[int | None], Awaitable[bytes]]) -> None:
         path, _, query = head.target.decode("ascii", "replace").partition("?")
         self.method: Final = head.method.decode("ascii")
-        self.path: Final = path
+        self.path: Final = _SCHEME_AND_HOST.sub("/", path)
         """The path as the client sent it, still percent-encoded."""
         self.query: Final = query
         self._headers: Final = head.headers

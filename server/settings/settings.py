@@ -74,6 +74,10 @@ class Given(msgspec.Struct, frozen=True):
     def __repr__(self) -> str:
         return f"Given({self.name!r}, place={self.place!r})"
 
+    def __rich_repr__(self) -> list[tuple[str, str]]:
+        # rich prefers this method to `__repr__`. msgspec's own would show the text, which may be a password.
+        return [("name", self.name), ("place", self.place)]
+
 
 class Settings:
     """The settings of one node, under Kafka's names.

@@ -27,7 +27,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.records import loops
+from barnabas.protocol.records import loops, lz4_framing
 from barnabas.protocol.records.batch import (
     ATTRIBUTES_OFFSET,
     BATCH_OVERHEAD,
@@ -68,11 +68,8 @@ _LENGTH = struct.Struct(">i")
 _FRAME_STARTS = {
     Compression.GZIP: b"\x1f\x8b\x08",
     Compression.SNAPPY: b"\x82SNAPPY\x00",
-    Compression.LZ4: b"\x04\x22\x4d\x18",
     Compression.ZSTD: b"\x28\xb5\x2f\xfd",
 }
-_LZ4_FLAGS_OFFSET = 4
-_LZ4_BLOCKS_INDEPENDENT = 0x20
 
 
 class RecordError(NamedTuple):
@@ -272,14 +269,10 @@ def _looks_right(batch: RecordBatch, config: ProduceRules, now_ms: int) -> bool:
 
 
 def _frame_looks_right(codec: Compression, frame: memoryview) -> bool:
+    if codec is Compression.LZ4:
+        return lz4_framing.header_defect(frame) is None
     start = _FRAME_STARTS[codec]
-    if frame[: len(start)] != start:
-        return False
-    return codec != Compression.LZ4 or _blocks_independent(frame)
-
-
-def _blocks_independent(lz4_frame: memoryview) -> bool:
-    return len(lz4_frame) > _LZ4_FLAGS_OFFSET and bool(lz4_frame[_LZ4_FLAGS_OFFSET] & _LZ4_BLOCKS_INDEPENDENT)
+    return frame[: len(start)] == start
 
 
 def _first_record_looks_right(batch: RecordBatch) -> bool:
@@ -297,12 +290,10 @@ def _first_record_looks_right(batch: RecordBatch) -> bool:
 def _read_records(batch: RecordBatch, config: ProduceRules, now_ms: int, budget: int) -> RecordBatch:
     """Check every record. Then correct the header, or build the batch again if its codec or offsets differ."""
     codec = batch.compression
-    if codec is Compression.LZ4 and not _blocks_independent(batch.view[BATCH_OVERHEAD:]):
-        raise WireError(
-            ErrorCode.INVALID_RECORD, "lz4 blocks must be independent: Java's clients cannot read linked ones"
-        )
     target = codec if config.compression is None else config.compression
     try:
+        if codec is Compression.LZ4:
+            lz4_framing.check_framing(batch.view[BATCH_OVERHEAD:], min(budget, config.max_decompressed_bytes))
         max_timestamp, in_order = _check_records(batch, config, now_ms, budget)
         if config.log_append_time:
             max_timestamp = now_ms

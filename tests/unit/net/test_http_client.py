@@ -9,7 +9,7 @@ import pytest
 import trio
 import trustme
 
-from barnabas.client.authentication.token_endpoint import Timeouts, fetch
+from barnabas.client.authentication.token_endpoint import ALLOWED, Timeouts, check_address, fetch
 from barnabas.net.http.blocking import ask
 from barnabas.net.http.client import exchange
 from barnabas.net.http.conversation import Request
@@ -141,3 +141,12 @@ async def test_the_token_endpoint_must_have_a_trusted_certificate():
             await fetch(f"https://{HOST}:{port}/")
         assert not heard
         assert await fetch(f"https://{HOST}:{port}/", tls=trusting) == b"hi"
+
+
+@pytest.mark.parametrize("place", ["", f"{HOST}:http", f"{HOST}:70000", f"{HOST}:0", "ä..example"])
+def test_a_token_endpoint_without_a_valid_host_and_port_is_refused_before_it_is_used(place):
+    good, bad = f"https://{HOST}/token", f"https://{place}/token"
+    environment = {"KAFKA_OPTS": f"-D{ALLOWED}={good},{bad}"}
+    check_address(good, environment)
+    with pytest.raises(ValueError, match="has no valid host and port"):
+        check_address(bad, environment)

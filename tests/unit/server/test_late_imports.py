@@ -35,3 +35,19 @@ def test_without_free_descriptors() -> None:
         "barnabas.controller.security.quotas",
         "Too many open files",
     ], done.stderr
+
+
+RECOMPRESSING = """
+from barnabas.broker.produce.record_checks import RecordChecks
+from barnabas.protocol.records.batch import Compression, RecordBatch
+from barnabas.protocol.records.builder import build_batch
+from barnabas.storage.log.validator import ProduceRules
+%s
+batch, rules = RecordBatch(build_batch([(0, b"k", b"v")])), ProduceRules(compression=Compression.ZSTD)
+print(RecordChecks(None, None).at_once(None, batch, rules, 0).compression.name)
+"""
+
+
+def test_a_batch_gets_its_topics_codec_without_free_descriptors() -> None:
+    done = subprocess.run([sys.executable, "-c", RECOMPRESSING % PROGRAM], capture_output=True, text=True, check=False)
+    assert done.stdout.splitlines()[-1] == "ZSTD", done.stderr

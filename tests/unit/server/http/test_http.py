@@ -78,6 +78,11 @@ async def test_get(web: Web) -> None:
     assert body == b"fine\n"
 
 
+async def test_a_request_may_name_a_whole_url(web: Web) -> None:
+    assert head_and_body(await web.get(request("http://x:9292/ok?x=1")))[1] == b"fine\n"
+    assert (await web.get(request("/http://x/ok"))).startswith(b"HTTP/1.1 404")
+
+
 async def test_head(web: Web) -> None:
     head, body = head_and_body(await web.get(request("/ok", "HEAD")))
     assert b"Content-Length: 5" in head

@@ -5,6 +5,7 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 import pytest
+from rich.pretty import pretty_repr
 
 from barnabas.cli.connection.property_names import check_names
 from barnabas.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
@@ -16,7 +17,7 @@ from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.process import passwords_in_arguments
 from barnabas.server.settings.properties import read_properties
 from barnabas.server.settings.provided_values import note_provided
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.settings.settings import Given, Settings, SettingsError
 
 
 def test_a_key_whose_lines_lack_their_backslashes_is_not_quoted(tmp_path):
@@ -48,8 +49,10 @@ def test_no_program_quotes_a_secret_that_has_become_a_name(tmp_path, text):
     assert "MIGH" not in f"{of_node.value}{of_command}{of_registry.value}"
 
 
-def test_a_login_does_not_show_its_password():
-    assert "hunter2" not in repr(SaslAuthenticateRequest(auth_bytes=b"\0alice\0hunter2"))
+@pytest.mark.parametrize("show", [repr, pretty_repr])
+def test_a_login_and_a_setting_do_not_show_their_password(show):
+    assert "hunter2" not in show(SaslAuthenticateRequest(auth_bytes=b"\0alice\0hunter2"))
+    assert "hunter2" not in show(Given("ssl.key.password", "hunter2", "server.properties:1"))
 
 
 def test_pages_do_not_show_provided_values():

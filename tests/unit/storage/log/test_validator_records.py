@@ -6,6 +6,7 @@ import struct
 from dataclasses import replace
 
 import cramjam
+import lz4.frame
 import pytest
 from crc32c import crc32c
 from hypothesis import given
@@ -16,7 +17,14 @@ from barnabas.protocol.records.batch import BATCH_OVERHEAD, HEADER, RecordBatch,
 from barnabas.protocol.records.builder import BatchBuilder, build_batch
 from barnabas.protocol.records.compression import Compression, compress, decompress
 from barnabas.storage.config import LogConfig
-from barnabas.storage.log.validator import ProduceRules, RecordError, RejectedRecords, only_batch, validate_batch
+from barnabas.storage.log.validator import (
+    OverBudget,
+    ProduceRules,
+    RecordError,
+    RejectedRecords,
+    only_batch,
+    validate_batch,
+)
 
 NOW = 1_700_000_000_000
 RULES = ProduceRules()
@@ -225,6 +233,54 @@ def test_lz4_that_java_cannot_read_is_refused(rules: ProduceRules) -> None:
     error = refused(linked(good), rules)
     assert error.code == ErrorCode.INVALID_RECORD
     assert "independent" in str(error)
+
+
+TWO_RECORDS = bytes(build_batch([(NOW, b"k", b"v" * 40), (NOW, b"k", b"w" * 40)])[BATCH_OVERHEAD:])
+
+
+def lz4_frame(data, **options):
+    return lz4.frame.compress(data, block_linked=False, **{"store_size": False, **options})
+
+
+LZ4 = lz4_frame(TWO_RECORDS)
+EMPTY_BLOCK, EMPTY_RAW_BLOCK = bytes.fromhex("0100000000"), bytes.fromhex("00000080")
+# Apache Kafka 4.4 cannot read the records in any of these.
+VALID_LZ4_THAT_JAVA_REFUSES = {
+    "two frames": lz4_frame(TWO_RECORDS[:30]) + lz4_frame(TWO_RECORDS[30:]),
+    "an empty frame first": lz4_frame(b"") + LZ4,
+    "a skippable frame first": struct.pack("<II", 0x184D2A50, 0x60) + bytes(0x60) + LZ4,
+    "a dictionary": LZ4[:4] + bytes.fromhex("614001000000d0") + LZ4[7:],
+    "an empty block first": LZ4[:7] + EMPTY_BLOCK + LZ4[7:],
+    "an empty raw block first": LZ4[:7] + EMPTY_RAW_BLOCK + LZ4[7:],
+}
+
+
+@pytest.mark.parametrize("name", VALID_LZ4_THAT_JAVA_REFUSES)
+def test_lz4_that_would_stop_a_java_consumer_is_refused(name):
+    frame = VALID_LZ4_THAT_JAVA_REFUSES[name]
+    assert decompress(Compression.LZ4, frame, 1 << 20) == TWO_RECORDS
+    assert refused(around(frame, 2, Compression.LZ4), FULL).code == ErrorCode.INVALID_RECORD
+
+
+@pytest.mark.parametrize("store_size", [False, True])
+@pytest.mark.parametrize("block_checksum", [False, True])
+@pytest.mark.parametrize("content_checksum", [False, True])
+def test_lz4_is_taken_with_each_optional_field(store_size, block_checksum, content_checksum):
+    records = build_batch([(NOW, b"k", b"v" * 100_000)] * 2)[BATCH_OVERHEAD:]
+    frame = lz4_frame(records, store_size=store_size, block_checksum=block_checksum, content_checksum=content_checksum)
+    assert checked(around(frame, 2, Compression.LZ4), FULL).payload() == records
+    assert "bytes follow" in str(refused(around(frame + b"\0", 2, Compression.LZ4), FULL))
+
+
+@pytest.mark.parametrize("block", [EMPTY_BLOCK, EMPTY_RAW_BLOCK])
+def test_lz4_may_end_with_an_empty_block(block):
+    assert checked(around(LZ4[:-4] + block + LZ4[-4:], 2, Compression.LZ4), FULL).payload() == TWO_RECORDS
+
+
+def test_tiny_lz4_blocks_count_against_the_budget():
+    batch = only_batch(memoryview(around(LZ4[:-4] + EMPTY_BLOCK * 1000 + LZ4[-4:], 2, Compression.LZ4)))
+    with pytest.raises(OverBudget):
+        validate_batch(batch, config=FULL, now_ms=NOW, budget=100_000)
 
 
 @BOTH
