@@ -26,7 +26,7 @@ _BLOCK_COST: Final = 1024
 
 def header_defect(frame: memoryview) -> str | None:
     """The reason why Java would refuse the frame's header, or None."""
-    if len(frame) < _HEADER_BYTES or frame[:_FLAGS_OFFSET] != _MAGIC:
+    if len(frame) < _HEADER_BYTES or bytes(frame[:_FLAGS_OFFSET]) != _MAGIC:
         return "the bytes do not start with a frame"
     if not frame[_FLAGS_OFFSET] & _INDEPENDENT:
         return "blocks must be independent: Java's clients cannot read linked ones"
