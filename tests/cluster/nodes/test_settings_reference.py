@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from dataclasses import fields
 
 import pytest
 from docgen import ROOT, without_effect
+from msgspec.structs import fields
 
 from barnabas.metadata.topic_configs import topic_configs
 from barnabas.server.settings.definitions import node_definitions
