@@ -22,7 +22,7 @@ from barnabas.operations.reassignment.moves import (
     list_moves,
     verify_plan,
 )
-from barnabas.operations.reassignment.plan import read_plan, save_plan
+from barnabas.operations.reassignment.plan import read_plan, read_plan_with_directories, save_plan
 from barnabas.operations.reassignment.progress import Movement, Movements
 from barnabas.operations.trim import Trim, execute_trim, plan_trim
 
@@ -68,6 +68,7 @@ __all__ = [
     "plan_trim",
     "prepare_restore",
     "read_plan",
+    "read_plan_with_directories",
     "reset_offsets",
     "save_plan",
     "shares",

@@ -14,6 +14,7 @@ from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import Move, Tolerance, balance, stranded
+from barnabas.operations.arguments import checked_rate
 from barnabas.operations.balance.load import ClusterLoad, look
 from barnabas.operations.balance.moves import carry_out, elect_preferred
 from barnabas.operations.balance.planning import (
@@ -58,6 +59,7 @@ async def drain(
     `rate` limits the copying, in bytes per second on each broker. Without `wait`, the throttles remain until
     `verify_plan` removes them.
     """
+    rate = checked_rate(rate)  # before the broker is cordoned
     load = await look(admin, 0)
     check_known(load, broker)
     load = _emptying(load, broker)

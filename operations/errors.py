@@ -10,6 +10,14 @@ from __future__ import annotations
 class OperationError(Exception):
     """An operation cannot do what was asked. The text says why, and what to do."""
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """Process pools pickle errors. The default calls `__init__` with the text, which the subclasses do not take."""
+        return _restored, (type(self), self.args), self.__dict__
+
+
+def _restored(kind: type[OperationError], arguments: tuple[object, ...]) -> OperationError:
+    return kind.__new__(kind, *arguments)
+
 
 class InvalidInput(OperationError):
     """A file or directory that the caller named does not have what the operation needs."""

@@ -4,11 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final, Literal
+from datetime import datetime
+from numbers import Integral
+from typing import Any, Final, Literal
 
 from barnabas.client.admin import Admin, GroupDescription
-from barnabas.client.errors import BrokerError
+from barnabas.client.arguments.nouns import by_place, offset_spec
+from barnabas.client.arguments.rules import instance_of, optional, wrong
+from barnabas.client.errors import BrokerError, ConfigurationError
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.operations.arguments import Selection, selected
 from barnabas.operations.errors import NothingCommitted, OperationError
 from barnabas.protocol.errors import ErrorCode
 
@@ -17,14 +22,41 @@ _EMPTY_STATES: Final = frozenset({"Empty", "Dead"})
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """The new offsets: one of `point` (which may be a time in ms), `offset`, `shift`, or `places` with an offset for
-    each partition.
-    """
+    """Where offsets should go, such as `Target("earliest")` or `Target(shift=-10)`. Give exactly one argument."""
 
-    point: OffsetSpec | Literal["current"] | None = None
+    point: OffsetSpec | datetime | Literal["current"] | None = None
+    """A point in each log, or the first record since a time. A number is a time in ms, and not an offset."""
     offset: int | None = None
+    """The same offset in every partition."""
     shift: int | None = None
+    """The distance from the committed offset."""
     places: Mapping[Place, int] = field(default_factory=dict)
+    """An offset for each partition."""
+
+    def __post_init__(self) -> None:
+        if sum(each is not None for each in (self.point, self.offset, self.shift, self.places or None)) != 1:
+            raise ConfigurationError("a Target needs exactly one of point, offset, shift and places")
+        for name, rule in (
+            ("point", _point),
+            ("offset", _whole),
+            ("shift", _whole),
+            ("places", by_place(_whole, "42")),
+        ):
+            object.__setattr__(self, name, optional(rule)(getattr(self, name), name))
+
+
+def _point(value: Any, name: str) -> Any:
+    point = value if value == "current" else offset_spec(value, name)
+    if isinstance(point, int) and point < 0:  # brokers take -1 for the end of the log
+        raise wrong(value, name, '"earliest", "latest" or a time since 1970')
+    return point
+
+
+def _whole(value: Any, name: str) -> int:
+    """A whole number of any size, because new offsets are kept within the logs."""
+    if not isinstance(value, Integral) or isinstance(value, bool):
+        raise wrong(value, name, "a whole number")
+    return int(value)
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,12 +70,14 @@ class OffsetChange:
 
 
 async def reset_offsets(
-    admin: Admin, group: str, target: Target, wanted: Mapping[str, Collection[int]], *, execute: bool
+    admin: Admin, group: str, target: Target, wanted: Selection = (), *, execute: bool
 ) -> list[OffsetChange]:
     """The new offset of each partition. With `execute` they are set. OperationError while the group has members.
 
-    `wanted` has the partitions of each topic; no partitions means all. With no topics, the group's own are reset.
+    `wanted` names topics, or some of their partitions: `"orders"` or `{"orders": [0, 2]}`. Without it, the partitions
+    that have a committed offset are reset.
     """
+    target, wanted = instance_of(Target)(target, "target"), selected(wanted)
     await _check_unused(admin, group)
     committed = {place: known.offset for place, known in (await admin.group_offsets(group)).items()}
     places = await places_of(admin, target, wanted, committed)
@@ -90,7 +124,7 @@ async def offsets_of(
     if target.point == "earliest":  # a new leader with too few replicas in sync does not tell its end
         return begins
     ends = await _points(admin, places, "latest")
-    if isinstance(target.point, int):
+    if isinstance(target.point, int) or target.point == "max_timestamp":
         found = await _points(admin, places, target.point)
         return {place: found[place] if found[place] >= 0 else ends[place] for place in places}
     if target.point == "latest":

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from barnabas.client.admin import Admin
-from barnabas.client.errors import ClientError
+from barnabas.client.arguments.rules import instance_of
+from barnabas.client.errors import ClientError, ConfigurationError
 from barnabas.client.offsets import Place
+from barnabas.operations.arguments import Selection, selected
 from barnabas.operations.offsets import Target, offsets_of, places_of
 
 
@@ -26,8 +28,16 @@ class Trim:
         return self.after - self.before
 
 
-async def plan_trim(admin: Admin, wanted: Mapping[str, Sequence[int]], target: Target) -> list[Trim]:
-    """The new start of each partition's log for this `target`. A topic with no partitions means all of them."""
+async def plan_trim(admin: Admin, wanted: Selection, target: Target) -> list[Trim]:
+    """The new start of each partition's log for this `target`. Nothing is deleted.
+
+    `wanted` names topics, or some of their partitions: `"orders"` or `{"orders": [0, 2]}`.
+    """
+    target, wanted = instance_of(Target)(target, "target"), selected(wanted)
+    if target.shift is not None or target.point == "current":
+        raise ConfigurationError('a trim has no committed offsets, so its target cannot be a shift or "current"')
+    if not wanted and not target.places:
+        raise ConfigurationError("wanted must name the topics to trim")
     places = sorted(await places_of(admin, target, wanted, {}))
     before = await offsets_of(admin, Target("earliest"), places, {})
     after = await offsets_of(admin, target, places, {})

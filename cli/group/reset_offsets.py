@@ -38,7 +38,7 @@ def parse_target(
         *([Target(shift=shift)] if shift is not None else []),
         *([Target(parse_datetime(datetime_text))] if datetime_text is not None else []),
         *(
-            [Target(int(time.time() * 1000) - parse_duration(duration_text, "--by-duration"))]
+            [Target(max(int(time.time() * 1000) - parse_duration(duration_text, "--by-duration"), 0))]
             if duration_text is not None
             else []
         ),

@@ -24,6 +24,7 @@ from barnabas.metadata.records import MetadataRecordError, ResourceType
 from barnabas.operations.backup.archive import Backup
 from barnabas.operations.backup.files import MetadataFiles
 from barnabas.operations.backup.restore import prepare_restore
+from barnabas.operations.wording import counted
 
 app = noun("Read, back up and restore the cluster's metadata in a node's files.")
 
@@ -80,7 +81,8 @@ def backup(path: MetadataPath, file: Annotated[Path, typer.Argument(metavar="FIL
     """
     taken = Backup.take(path)
     taken.write(file)
-    say(f"{file}: {len(taken.image.topics)} topics of cluster {taken.cluster_id}, up to offset {taken.end.offset}")
+    topics = counted(len(taken.image.topics), "topic")
+    say(f"{file}: {topics} of cluster {taken.cluster_id}, up to offset {taken.end.offset}")
 
 
 @app.command()

@@ -92,7 +92,9 @@ def offset_spec(value: Any, name: str) -> Any:
     """A point in a log: see `OffsetSpec`."""
     if isinstance(value, str) and value not in ("earliest", "latest", "max_timestamp"):
         raise wrong(value, name, '"earliest", "latest", "max_timestamp" or a time in ms')
-    return value if isinstance(value, str) else milliseconds(value, name)
+    if isinstance(value, datetime):
+        return max(milliseconds(value, name), 0)  # negative times have other meanings, such as the end of the log
+    return value if isinstance(value, str) else int64(value, name)
 
 
 def starts(value: Any, name: str) -> Any:

@@ -13,13 +13,13 @@ import shutil
 import tarfile
 from collections.abc import Iterator
 from contextlib import closing
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
-from barnabas.metadata.records import decode_record, encode_record
+from barnabas.metadata.records import MetadataRecordError, decode_record, encode_record
 from barnabas.operations.backup.files import FOLDER, MetadataFiles
 from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.wording import listed
@@ -45,22 +45,26 @@ _CLUSTER: Final = "cluster.id"
 
 @dataclass(frozen=True, slots=True)
 class Backup:
-    """The content of the file. `snapshot` ends at `end`."""
+    """A cluster's metadata at one moment. `snapshot` ends at `end`. It holds users' keys, so `repr` leaves it out."""
 
     cluster_id: str
     end: EpochOffset
-    snapshot: bytes
+    snapshot: bytes = field(repr=False)
     voters: VoterSet
-    image: MetadataImage
+    image: MetadataImage = field(repr=False)
 
     @classmethod
-    def take(cls, directory: Path) -> Backup:
-        """The metadata in a node's log directory, even while it runs. Raises InvalidInput and MetadataRecordError."""
+    def take(cls, directory: Path | str) -> Backup:
+        """The metadata in a node's log directory, even while it runs. OperationError if it is absent or damaged."""
+        directory = Path(directory)
         owner = owner_of(directory)
         files = MetadataFiles.find(directory)
         if owner is None:
             raise InvalidInput(f"{directory} has no {META_PROPERTIES}; name the directory of log.dirs with {FOLDER}")
-        facts, image = files.log_facts(), files.image()
+        try:
+            facts, image = files.log_facts(), files.image()
+        except MetadataRecordError as error:
+            raise OperationError(f"the metadata in {directory} is damaged: {error}") from None
         if facts.voters is None:
             raise InvalidInput(f"{directory} does not say who the controllers are; name the directory of a controller")
         end = EpochOffset(image.epoch, image.offset + 1)
@@ -69,7 +73,7 @@ class Backup:
         return cls(owner.cluster_id, end, snapshot, facts.voters, image)
 
     @classmethod
-    def read(cls, file: Path) -> Backup:
+    def read(cls, file: Path | str) -> Backup:
         """The content of a file that `write` made. Raises OperationError for any other file."""
         try:
             with tarfile.open(file) as members:
@@ -86,8 +90,9 @@ class Backup:
         except (tarfile.TarError, CorruptCheckpoint, RemoteProtocolError, KeyError, ValueError) as error:
             raise OperationError(f"{file} is not a whole backup of barnabas metadata backup: {error}") from None
 
-    def write(self, file: Path) -> None:
+    def write(self, file: Path | str) -> None:
         """Replace the file when everything is on disk. Only its owner may read it, because it may contain passwords."""
+        file = Path(file)
         part = file.with_name(f"{file.name}.part")
         part.unlink(missing_ok=True)
         with open(os.open(part, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600), "wb") as target:

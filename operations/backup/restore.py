@@ -10,11 +10,11 @@ from barnabas.metadata.records import MetadataRecordError
 from barnabas.net.transport import TcpNetwork
 from barnabas.operations.backup.archive import Backup, losses
 from barnabas.operations.backup.files import FOLDER, MetadataFiles
-from barnabas.operations.errors import OperationError
+from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.events import Notice, Report, ignore
 from barnabas.server.failure import NodeFailure
 from barnabas.server.quorum.metadata_directory import metadata_home
-from barnabas.server.settings.settings import Settings
+from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.running_quorum import refuse_to_revive_a_voter
 from barnabas.storage.disk.disk import StorageError
 
@@ -37,15 +37,18 @@ class Restore:
             raise OperationError(f"cannot restore: {error}") from None
 
 
-async def prepare_restore(backup: Backup, config: Path, *, report: Report = ignore) -> Restore:
+async def prepare_restore(backup: Backup, config: Path | str, *, report: Report = ignore) -> Restore:
     """Check that the controller with this properties file can be restored, and that no controller runs."""
-    settings = Settings.load(config)
+    try:
+        settings = Settings.load(Path(config))
+    except SettingsError as error:
+        raise InvalidInput(str(error)) from None
     roles = settings.list("process.roles")
     if "controller" not in roles:
         raise OperationError(f"{config} is not a controller's file (process.roles)")
     try:
         await refuse_to_revive_a_voter(
-            TcpNetwork(), settings, backup.end, lambda text: report(Notice(text, is_warning=False))
+            TcpNetwork(), settings, backup.end, lambda text: report(Notice(text, is_warning=False)), is_restore=True
         )
     except NodeFailure as error:
         raise OperationError(f"stop all controllers before you restore the first: {error}") from None

@@ -6,6 +6,8 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
 from barnabas.client.admin import Admin
+from barnabas.client.arguments.nouns import texts
+from barnabas.client.arguments.rules import wrong
 from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import Move, balance, stranded
 from barnabas.operations.balance.load import ClusterLoad, look
@@ -22,6 +24,7 @@ async def look_at_idle(admin: Admin, seconds: float = 0.0) -> ClusterLoad:
 
 def plan_for(load: ClusterLoad, topics: Collection[str] = ()) -> list[Move[Place]]:
     """The moves that even out the cluster, for these topics or for all. An unknown topic is an OperationError."""
+    topics = texts(topics, "topics")
     unknown = set(topics).difference(partition.key[0] for partition in load.partitions)
     if unknown:
         raise OperationError(f"there is no topic {min(unknown)}; `barnabas topic list` shows them")
@@ -55,6 +58,8 @@ def left_alone(load: ClusterLoad) -> Iterator[str]:
 
 def check_known(load: ClusterLoad, broker: int) -> None:
     """Raise OperationError if the broker does not exist."""
+    if not isinstance(broker, int):
+        raise wrong(broker, "broker", "a whole number")
     if broker not in load.brokers:
         known = ", ".join(map(str, sorted(load.brokers.keys() - load.unregistered)))
         raise OperationError(f"there is no broker {broker}; the brokers are {known}. Nothing was changed.")

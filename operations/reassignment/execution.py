@@ -11,6 +11,7 @@ from barnabas.client.admin import TOPIC, Admin, OngoingReassignment
 from barnabas.client.errors import BrokerError
 from barnabas.client.metadata import NO_LEADER
 from barnabas.client.offsets import Place
+from barnabas.operations.arguments import checked_rate
 from barnabas.operations.events import LeftMoving, Notice, Progress, Report
 from barnabas.operations.reassignment import directories, throttles
 from barnabas.operations.reassignment.directories import Directories
@@ -33,7 +34,7 @@ async def begin(
     report: Report,
 ) -> dict[Place, BrokerError | None]:
     """Start the moves, throttled to `rate` bytes per second on each broker. Any partition may be refused."""
-    topics = {topic for topic, _ in target}
+    rate, topics = checked_rate(rate), {topic for topic, _ in target}
     await _warn_of_refusals(admin, target, current, report)
     try:
         if rate is not None:

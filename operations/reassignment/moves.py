@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from typing import Literal
 
 from barnabas.client.admin import Admin
+from barnabas.client.arguments.nouns import broker_ids, texts
+from barnabas.client.arguments.rules import optional, whole
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
 from barnabas.operations.errors import MovesInProgress, OperationError, TooFewBrokers
@@ -53,6 +55,8 @@ async def generate_plan(
     admin: Admin, brokers: Collection[int], topics: Iterable[str] = (), *, replication_factor: int | None = None
 ) -> Proposal:
     """Plan to spread these topics, or all, over these brokers with as few moves as possible. Nothing is changed."""
+    brokers, topics = broker_ids(brokers, "brokers"), texts(topics, "topics")
+    replication_factor = optional(whole(1))(replication_factor, "replication_factor")
     racks = {each.node.id: each.node.rack for each in (await admin.describe_cluster()).brokers}
     unknown = [broker for broker in brokers if broker not in racks]
     if unknown:

@@ -33,13 +33,14 @@ _SKIPPED: Final = re.compile(
 _ANY_DIRECTORY: Final = "any"
 
 
-def read_plan(path: Path) -> dict[Place, tuple[int, ...]]:
-    """The plan in a file. InvalidInput names the partition that is wrong, and what to do."""
+def read_plan(path: Path | str) -> dict[Place, tuple[int, ...]]:
+    """The plan in a file, without its log directories. InvalidInput says what is wrong, and what to do."""
     return read_plan_with_directories(path)[0]
 
 
-def read_plan_with_directories(path: Path) -> tuple[dict[Place, tuple[int, ...]], Directories]:
-    """The same, and the log directories that it names."""
+def read_plan_with_directories(path: Path | str) -> tuple[dict[Place, tuple[int, ...]], Directories]:
+    """The plan in a file, and its log directories. `execute_plan` and `verify_plan` take those as `paths`."""
+    path = Path(path)
     entries = _list_of(_document(path), "partitions", path)
     if not entries:
         raise InvalidInput(f"{path} names no partitions; `barnabas reassign generate` makes a plan")
@@ -91,10 +92,10 @@ def plan_text(plan: Plan) -> str:
     return json.dumps(plan_document(plan), ensure_ascii=False)
 
 
-def save_plan(path: Path, plan: Plan) -> None:
+def save_plan(path: Path | str, plan: Plan) -> None:
     """Write the plan into a file. OperationError if that fails."""
     try:
-        path.write_text(plan_text(plan) + "\n", encoding="utf-8")
+        Path(path).write_text(plan_text(plan) + "\n", encoding="utf-8")
     except OSError as error:
         raise OperationError(f"{path} cannot be written: {error.strerror}. Nothing was started.") from error
 

@@ -62,10 +62,17 @@ class _Answer(NamedTuple):
     reason: str = ""
     leader: VoterEndpoint | None = None
     """The leader to ask instead."""
+    advice: str = ""
+    """What follows the reason if the node was to be formatted."""
 
 
 async def refuse_to_revive_a_voter(
-    network: Network, settings: Settings, log_end: EpochOffset = FIRST, on_wait: Callable[[str], object] = log.info
+    network: Network,
+    settings: Settings,
+    log_end: EpochOffset = FIRST,
+    on_wait: Callable[[str], object] = log.info,
+    *,
+    is_restore: bool = False,
 ) -> bool:
     """Raise NodeFailure if this node would become a first voter of a cluster whose quorum is already running, unless
     that quorum has never relied on it. `log_end` is the end of the node's new log. Returns whether a quorum runs
@@ -73,7 +80,8 @@ async def refuse_to_revive_a_voter(
 
     Asks the quorum's bootstrap servers. If a server accepts no connection within two seconds, it counts as not running,
     as in a new cluster. If it accepts one, it gets time to answer, and the quorum gets time to elect a leader.
-    `on_wait` is called with the reason if that takes more than a few seconds.
+    `on_wait` is called with the reason if that takes more than a few seconds. With `is_restore`, the error has no
+    advice on formatting.
     """
     servers, node_id = {*bootstrap_servers(settings, listener="")}, settings.int("node.id")
     network = network_to(controller_listener(settings), settings, network)
@@ -84,7 +92,7 @@ async def refuse_to_revive_a_voter(
         async with trio.open_nursery() as nursery:
             for server in servers:
                 nursery.start_soon(_ask, network, server, node_id, log_end, answers)
-        reasons = {answer.verdict: answer.reason for answer in answers}
+        reasons = {answer.verdict: answer.reason + ("" if is_restore else answer.advice) for answer in answers}
         if _Verdict.NO in reasons:
             raise NodeFailure(reasons[_Verdict.NO])
         if _Verdict.YES in reasons or _Verdict.NO_VOTER in reasons or _Verdict.UNKNOWN not in reasons:
@@ -151,7 +159,8 @@ async def _ask_leader(connection: ClientConnection, node_id: int) -> _Answer | N
         f"node {node_id} is a voter of the quorum that runs at {connection.address} (leader {partition.leader_id}, "
         f"committed up to offset {partition.high_watermark}"
         + ("" if directory == ZERO_UUID else f", directory id {uuid_text(directory)}")
-        + "); if it is formatted again, it forgets its votes and records, and committed metadata may be lost. "
+        + ")",
+        advice="; if it is formatted again, it forgets its votes and records, and committed metadata may be lost. "
         f"If its disk is lost, format it with --no-initial-controllers, start it, and then give it its vote back: "
         f"barnabas quorum add {node_id}@HOST:PORT",
     )

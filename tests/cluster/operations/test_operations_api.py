@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 from contextlib import asynccontextmanager
+from datetime import UTC, datetime, timedelta
 
 import pytest
 import trio
 from docgen import DOCS
 
-from barnabas.client import Admin, NewTopic, Producer
+from barnabas.client import Admin, ConfigurationError, NewTopic, Producer
 from barnabas.operations import api as operations
 from barnabas.testing import cluster
 from tests.support.client.guide import run_example
@@ -69,10 +70,14 @@ async def test_a_plan_is_proposed_executed_and_verified(running, no_output):
     async with topic(running, "moved", [1]) as admin:
         with pytest.raises(operations.TooFewBrokers, match=r"the plan may use only 1$"):
             await operations.generate_plan(admin, [2, 2], ["moved"], replication_factor=2)
-        plan = (await operations.generate_plan(admin, [2], ["moved"])).target
+        plan = (await operations.generate_plan(admin, [2], "moved")).target
         assert plan == {place: (2,)}
         assert (await operations.verify_plan(admin, plan)).states == {place: "elsewhere"}
-        started = await operations.execute_plan(admin, plan, keep_undo=undo.append, wait=True, report=events.append)
+        with pytest.raises(ConfigurationError, match="rate must be at least 1"):
+            await operations.execute_plan(admin, plan, rate=0)
+        started = await operations.execute_plan(
+            admin, plan, rate=1e7, keep_undo=undo.append, wait=True, report=events.append
+        )
         assert (started, undo) == ({place: None}, [{place: (1,)}])
         assert events[-1].is_last
         await until_on(admin, "moved", lambda brokers: brokers == [2])
@@ -104,7 +109,7 @@ async def test_moves_go_on_when_their_caller_is_cancelled_until_they_are_cancell
 async def test_a_cluster_is_balanced_and_a_broker_is_drained_and_filled(running, no_output):
     async with topic(running, "skewed", [1] * 8) as admin:
         load = await operations.look_at_idle(admin)
-        plan = operations.plan_for(load, ["skewed"])
+        plan = operations.plan_for(load, "skewed")
         assert operations.shares(load, plan)[1].replicas < operations.shares(load)[1].replicas
         assert set((await operations.carry_out(admin, load, plan, wait=True)).values()) == {None}
         await until_on(admin, "skewed", lambda brokers: len(brokers) == 8 and set(brokers) == {1, 2, 3, 4})
@@ -134,6 +139,17 @@ async def test_offsets_are_reset_and_a_topic_is_trimmed(running, no_output):
         assert (await admin.list_offsets({place: "earliest"}))[place].offset == 2
 
 
+async def test_offsets_are_reset_to_a_time_or_to_the_newest_record(running, no_output):
+    an_hour_ago = operations.Target(datetime.now(UTC) - timedelta(hours=1))
+    async with topic(running, "timed", [1, 2]) as admin:
+        await admin.alter_group_offsets("late", {("timed", 0): 3, ("timed", 1): 3})
+        changes = await operations.reset_offsets(admin, "late", an_hour_ago, {"timed": 0}, execute=False)
+        assert changes == [operations.OffsetChange(("timed", 0), 3, 0)]
+        newest = await admin.list_offsets({("timed", 0): "max_timestamp", ("timed", 1): "max_timestamp"})
+        changes = await operations.reset_offsets(admin, "late", operations.Target("max_timestamp"), execute=False)
+        assert {each.place: each.after for each in changes} == {place: at.offset for place, at in newest.items()}
+
+
 def test_the_example_of_the_manual_empties_a_broker(capsys):
     page = (DOCS / "operate" / "from-python.md").read_text(encoding="utf-8")
     [example] = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
@@ -151,10 +167,13 @@ def test_a_backup_is_restored_only_into_a_stopped_controller(tmp_path, no_output
         [controller] = running.controllers
         config = controller.directory.parent / "controller.properties"
         trio.run(create, "older")
-        operations.Backup.take(controller.directory).write(tmp_path / "backup.tar")
+        operations.Backup.take(str(controller.directory)).write(str(tmp_path / "backup.tar"))
         trio.run(create, "newer")
         backup = operations.Backup.read(tmp_path / "backup.tar")
-        with pytest.raises(operations.OperationError, match="stop all controllers"):
+        assert "older" not in repr(backup)  # nor, then, the keys of users
+        with pytest.raises(operations.InvalidInput, match="No such file"):
+            trio.run(operations.prepare_restore, backup, str(tmp_path / "absent.properties"))
+        with pytest.raises(operations.OperationError, match=r"stop all controllers .* is a voter .*\)$"):
             trio.run(operations.prepare_restore, backup, config)
         controller.kill()
         ready = trio.run(operations.prepare_restore, backup, config)

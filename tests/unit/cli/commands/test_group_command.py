@@ -88,6 +88,7 @@ def test_what_is_read_but_not_committed_has_no_lag(run: Run, groups: FakeGroups)
         (["--shift-by", "35"], [75, 100]),
         (["--to-datetime", "2026-01-31T12:00:00+00:00"], [55, 55]),
         (["--by-duration", "15m"], [55, 55]),
+        (["--by-duration", "36500d"], [55, 55]),
     ],
 )
 def test_reset(run: Run, groups: FakeGroups, options: list[str], offsets: list[int]) -> None:

@@ -99,6 +99,14 @@ def controller(directory: Path) -> Path:
     return directory
 
 
+def test_a_backup_of_a_record_that_cannot_be_read_is_refused(run: Run, controller: Path, tmp_path: Path) -> None:
+    with (controller / FOLDER / "00000000000000000002.log").open("ab") as log:
+        log.write(build_batch([(0, None, b"\xc1")], base_offset=5, leader_epoch=3))
+    result = run("metadata", "backup", str(controller), str(tmp_path / "backup.tar"))
+    assert (result.code, "is damaged" in result.err) == (1, True)
+    assert not (tmp_path / "backup.tar").exists()
+
+
 def test_a_backup_brings_back_what_has_changed_since(controller: Path, tmp_path: Path) -> None:
     file = tmp_path / "backup.tar"
     Backup.take(controller).write(file)
