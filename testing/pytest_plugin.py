@@ -39,6 +39,16 @@ _MARKER = (
 )
 
 
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+    """Let a project name this module in `pytest_plugins` or `-p`, although pytest also finds it as `barnabas`.
+
+    pytest refuses to start if it gets one plugin under two names. It calls this hook as soon as it has the first.
+    """
+    for name in ("barnabas", __name__):
+        if not pluginmanager.has_plugin(name):
+            pluginmanager.set_blocked(name)
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     """Take Barnabas off the list of packages whose assertions pytest rewrites.

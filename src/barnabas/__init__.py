@@ -1,5 +1,7 @@
 """A cluster of brokers and controllers that speaks the Apache Kafka wire protocol. Import its parts: `barnabas.client`,
 `barnabas.testing`; `barnabas.__version__` is what is installed.
+
+PYTEST_DONT_REWRITE: without this word, pytest warns if a program imports Barnabas before it calls `pytest.main`.
 """
 
 from __future__ import annotations

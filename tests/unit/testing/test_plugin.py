@@ -9,6 +9,8 @@ from importlib.machinery import SourceFileLoader
 from importlib.metadata import entry_points
 from pathlib import Path
 
+import pytest
+
 import barnabas.local.layout
 
 SECONDS = 300
@@ -74,6 +76,27 @@ def test_its_fixtures(tmp_path: Path) -> None:
     done = python("-m", "pytest", "-q", "-W", "error", "-p", "no:cacheprovider", cwd=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "3 passed" in done.stdout
+
+
+@pytest.mark.parametrize(
+    ("conftest", "command"),
+    [
+        ("", ["-m", "pytest", "-p", "barnabas.testing.pytest_plugin"]),
+        ("", ["-m", "pytest", "-p", "barnabas"]),
+        ("pytest_plugins = ['barnabas.testing.pytest_plugin']", ["-m", "pytest"]),
+    ],
+)
+def test_a_project_may_also_name_it(tmp_path: Path, conftest: str, command: list[str]) -> None:
+    (tmp_path / "conftest.py").write_text(conftest, encoding="utf-8")
+    done = python(*command, "-W", "error", "-p", "no:cacheprovider", "--markers", cwd=tmp_path)
+    assert (done.returncode, done.stdout.count("@pytest.mark.barnabas(")) == (0, 1), done.stdout + done.stderr
+
+
+def test_pytest_does_not_warn_if_barnabas_was_imported_before_it(tmp_path: Path) -> None:
+    """`-p barnabas` marks the package for rewriting, as an installation that is not editable does by itself."""
+    script = "import sys, barnabas, pytest; sys.exit(pytest.main(['-p', 'barnabas', '-W', 'error', '--markers']))"
+    done = python("-c", script, cwd=tmp_path)
+    assert done.returncode == 0, done.stdout + done.stderr
 
 
 def test_it_installs_no_import_hook() -> None:
