@@ -53,7 +53,7 @@ class Asking:
         rng: random.Random | None,
         **tls: Unpack[RegistryTls],
     ) -> None:
-        self._nodes: Final = [_Node(part.strip()) for part in url.split(",")]
+        self._nodes: Final = _nodes_of(url)
         self._timeout: Final = request_timeout
         self._rng: Final = rng or random.Random()
         self._network: Final[Network] = network or TcpNetwork()
@@ -132,12 +132,25 @@ class _NoAnswer(Exception):
         self.perhaps_done: Final = perhaps_done
 
 
+def _nodes_of(url: str) -> list[_Node]:
+    """The addresses in a list of URLs. The error does not quote a URL that may hold a password."""
+    try:
+        return [_Node(part.strip()) for part in url.split(",")]
+    except ConfigurationError:
+        if "@" not in url:
+            raise
+    raise ConfigurationError(
+        "the schema registry's URL is not of the form http://user:password@host:8081; percent-encode characters such "
+        "as / , # ? [ in the password, or give it in basic_auth_user_info"
+    )
+
+
 class _Node:
     """One address of a registry."""
 
     def __init__(self, url: str) -> None:
-        parts = urlsplit(url)
         try:
+            parts = urlsplit(url)
             port = parts.port or _PORTS[parts.scheme]
         except (KeyError, ValueError):
             raise ConfigurationError(f"{url!r} is not the URL of a schema registry, such as http://host:8081") from None
@@ -167,6 +180,8 @@ def _read(read: Callable[[Any], T], node: _Node, status: int, answer: bytes) -> 
         error = SchemaRegistryError(int(found["error_code"]), str(found["message"]), status)
     except (ValueError, TypeError, KeyError, RecursionError):
         text = f"{node} does not answer as a schema registry does; its HTTP status is {status}"
+        if 300 <= status < 400:
+            text += ". The client follows no redirects, so give it the registry's final URL"
         error = SchemaRegistryError(status, text, status)
     raise error
 

@@ -154,6 +154,23 @@ def test_an_address_that_is_none(url: str) -> None:
         SchemaRegistry(url)
 
 
+@pytest.mark.parametrize("password", ["sec/ret", "sec,ret", "sec#ret", "sec?ret", "sec[ret"])
+def test_a_password_that_breaks_the_url_is_not_shown(password: str) -> None:
+    with pytest.raises(ConfigurationError, match="percent-encode") as raised:
+        SchemaRegistry(f"http://anna:{password}@registry:8081")
+    assert "sec" not in str(raised.value)
+    assert raised.value.__context__ is None
+
+
+async def test_a_redirect_is_explained(network: MemoryNetwork) -> None:
+    async def handle(request: HttpRequest) -> Answer:
+        return text_answer(307, "elsewhere")
+
+    async with serving(network, handle):
+        with pytest.raises(SchemaRegistryError, match="follows no redirects"):
+            await client(network).subjects()
+
+
 def test_settings_are_checked() -> None:
     with pytest.raises(ConfigurationError, match="did you mean 'ssl_cafile'"):
         SchemaRegistry("https://a", ssl_cafil="x")  # type: ignore[call-arg]
