@@ -106,7 +106,7 @@ def _act(action: str, node: str, directory: Path) -> None:
     try:
         say(control.act(directory, action, node))
     except control.ControlError as error:
-        say(f"barnabas dev {action}: {error}", err=True)
+        say(f"barnabas dev {'stop' if action == control.END else action}: {error}", err=True)
         raise typer.Exit(1) from None
 
 

@@ -88,6 +88,26 @@ def test_a_start_that_failed_leaves_nothing_in_the_way(tmp_path: Path) -> None:
         dev(tmp_path / "a", "stop", "--all")
 
 
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_a_start_that_is_interrupted_leaves_nothing_running(tmp_path: Path, number: int) -> None:
+    never_ready = "import os, time; print(os.getpid(), flush=True); time.sleep(1000)"
+    script = (
+        "import pathlib, signal, sys; from barnabas.cli.dev.background import run_on\n"
+        "signal.signal(signal.SIGINT, signal.default_int_handler)\n"
+        f"sys.exit(run_on([sys.executable, '-c', {never_ready!r}], pathlib.Path('dev.log')))"
+    )
+    with subprocess.Popen([sys.executable, "-c", script], cwd=tmp_path, stderr=subprocess.PIPE, text=True) as starter:
+        assert starter.stderr is not None
+        pid = int(starter.stderr.readline())
+        starter.send_signal(number)
+        assert starter.wait() == 128 + number
+    assert not is_alive(pid)
+
+
+def test_stopping_a_cluster_that_does_not_run_names_the_command(tmp_path: Path) -> None:
+    assert dev(tmp_path, "stop", "--all", code=1).startswith("barnabas dev stop: no `barnabas dev` runs")
+
+
 def test_nothing_is_left_of_a_cluster_whose_test_was_killed() -> None:
     test = subprocess.Popen([sys.executable, "-c", KILLED], stdout=subprocess.PIPE, text=True)
     assert test.stdout is not None
