@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from numbers import Integral
-from typing import Any, Final, Literal
+from typing import Any, Final, Literal, cast
 
 from barnabas.client.admin import Admin, GroupDescription
 from barnabas.client.arguments.nouns import by_place, offset_spec
@@ -125,7 +125,7 @@ async def offsets_of(
         return begins
     ends = await _points(admin, places, "latest")
     if isinstance(target.point, int) or target.point == "max_timestamp":
-        found = await _points(admin, places, target.point)
+        found = await _points(admin, places, cast("OffsetSpec", target.point))
         return {place: found[place] if found[place] >= 0 else ends[place] for place in places}
     if target.point == "latest":
         return ends
