@@ -15,6 +15,7 @@ from barnabas.cli.terminal.wrapping import fold
 from barnabas.local.processes import Node
 from barnabas.local.screen import Screen
 from barnabas.local.supervisor import Supervisor
+from barnabas.operations.wording import counted
 
 OBSERVE_SECONDS: Final = 1.0
 STYLES: Final = {"ready": "green", "died": "bold red", "paused": "yellow", "not ready": "yellow"}
@@ -90,6 +91,6 @@ def _caption(nodes: Collection[Node]) -> str:
     if active is None:
         return "no active controller"
     return (
-        f"{active['brokers_live']} of {active['brokers']} brokers live, {active['topics']} topics, "
-        f"{active['partitions']} partitions, {active['offline_partitions']} without a leader"
+        f"{active['brokers_live']} of {active['brokers']} brokers live, {counted(active['topics'], 'topic')}, "
+        f"{counted(active['partitions'], 'partition')}, {active['offline_partitions']} without a leader"
     )

@@ -30,7 +30,7 @@ def test_the_state_of_each_node_is_on_the_screen(tmp_path: Path) -> None:
         create_topic(layout.bootstrap, "shown", partitions=2, replication=2)
         for broker in ("broker-1", "broker-2"):
             screen.wait_for(lambda b=broker: screen.row(b)[3:6] == ["1", "2", "0"], f"{broker} leads")  # type: ignore[misc]
-        screen.wait_for(lambda: "2 of 2 brokers live, 1 topics, 2 partitions, 0 without" in screen.text, "the caption")
+        screen.wait_for(lambda: "2 of 2 brokers live, 1 topic, 2 partitions, 0 without" in screen.text, "the caption")
 
         screen.resize(60)
         control.act(tmp_path, "kill", "1")
