@@ -96,8 +96,10 @@ class Connection:
         "_draining",
         "_frames",
         "_held",
+        "_holds",
         "_idle_timer",
         "_is_handling",
+        "_only_api",
         "_outbox",
         "_paused",
         "_pipeline",
@@ -160,6 +162,8 @@ class Connection:
         self._outbox = context.outbox
         self._is_handling = False
         self._deferred: Callable[[], None] | None = None
+        self._holds = 0
+        self._only_api = b""  # the API key with which a frame must begin while there are holds
         self._draining = False
         self._writing = False
 
@@ -232,7 +236,7 @@ class Connection:
                 frames.drained = False
                 requests = size = 0
                 await transport.wait_readable()
-            if not self._pipeline.may_read:
+            if not self._pipeline.may_read or (self._holds and self._next_is_held()):
                 await self._wait_for_room()
                 continue
             if frames.frames:
@@ -253,7 +257,10 @@ class Connection:
                 continue
             except (FrameTooLarge, NoMemoryForFrame):
                 while frames.frames and not self.closed:  # these requests came before it
-                    self._handle_frames(1)
+                    if self._next_is_held():
+                        await self._wait_for_room()
+                    else:
+                        self._handle_frames(1)
                 raise
             self.active_at = self.clock()
             if frames.target is None:
@@ -264,6 +271,8 @@ class Connection:
             if not count:
                 if frames.partial:
                     self.close("the client closed in the middle of a request")
+                while self._pipeline.owes_receipt:
+                    await self._wait_for_room()
                 self._close("closed by the client", cause=False)
 
     def _handle_frames(self, most: int) -> int:
@@ -275,6 +284,8 @@ class Connection:
             handle(self, frames.popleft())
             count = 1
             while frames and count < most and pipeline.may_read and not self.closed:
+                if self._holds and self._next_is_held():
+                    break
                 handle(self, frames.popleft())
                 count += 1
         finally:
@@ -302,6 +313,24 @@ class Connection:
         if step is not None:
             self._deferred = None
             step()
+
+    def hold_other_apis(self, api_key: int) -> None:
+        """A request of this API takes effect later. Until `release_other_apis`, no request of another API overtakes it.
+
+        For example, EndTxn must not commit a transaction before the batch that was sent ahead of it is in the log.
+        """
+        self._holds += 1
+        self._only_api = api_key.to_bytes(2, "big")
+
+    def release_other_apis(self) -> None:
+        """End one `hold_other_apis`."""
+        self._holds -= 1
+        if not self._holds:
+            self._maybe_resume()
+
+    def _next_is_held(self) -> bool:
+        frames = self._frames.frames
+        return bool(self._holds and frames) and frames[0][:2] != self._only_api
 
     def mute(self, seconds: float) -> None:
         """Read no requests for this many seconds, because the client has used more than its quota."""

@@ -90,6 +90,10 @@ class Request(Slot, Generic[M]):
         return self.header.api_version
 
     @property
+    def is_receipt(self) -> bool:
+        return self.header.api_key == ApiKey.PRODUCE
+
+    @property
     def principal(self) -> Principal:
         """The user who sends the request."""
         return self.connection.principal

@@ -38,6 +38,11 @@ class Slot:
         self.size = size
         self.reply_parts: Sequence[Part] | None = None
 
+    @property
+    def is_receipt(self) -> bool:
+        """Whether the reply tells what was stored. A client that has closed only its sending side still gets it."""
+        return False
+
 
 class Pipeline:
     """See the module's text."""
@@ -71,6 +76,11 @@ class Pipeline:
     def idle(self) -> bool:
         """No request is open and nothing is left to send."""
         return not self._waiting and not self._sending
+
+    @property
+    def owes_receipt(self) -> bool:
+        """Whether the next reply is a receipt that is not known yet."""
+        return bool(self._waiting) and self._waiting[0].is_receipt
 
     def open(self, slot: Slot) -> None:
         """A request arrived."""

@@ -151,7 +151,14 @@ class FakeConnection:
 
     def __init__(self) -> None:
         self.listener = "PLAINTEXT"
+        self.holds = 0
         self._steps: list[Callable[[], None]] | None = None
+
+    def hold_other_apis(self, api_key: int) -> None:
+        self.holds += 1
+
+    def release_other_apis(self) -> None:
+        self.holds -= 1
 
     def defer(self, step: Callable[[], None]) -> None:
         if self._steps is None:

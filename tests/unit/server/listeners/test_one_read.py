@@ -9,6 +9,7 @@ from barnabas.protocol import framing
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
 from barnabas.protocol.messages.leave_group import LeaveGroupRequest, LeaveGroupResponse
+from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.server.requests.connection import Connection
 
 HEARTBEAT = HeartbeatRequest(group_id="group", member_id="member")
@@ -106,3 +107,38 @@ async def test_each_request_has_its_own_client_id(harness):
     await client.send(b"".join(encoded(HEARTBEAT, client_id=name) for name in names))
     await wait_all_tasks_blocked()
     assert [(each.header.client_id, each.body) for each in held] == [(name, HEARTBEAT) for name in names]
+
+
+async def test_no_other_api_overtakes_requests_that_take_effect_later(harness):
+    held, left = [], []
+
+    def heartbeat(request):
+        held.append(request)
+        request.connection.hold_other_apis(ApiKey.HEARTBEAT)
+
+    harness.table.register(ApiKey.HEARTBEAT, heartbeat)
+    harness.table.register(ApiKey.LEAVE_GROUP, left.append)
+    await harness.start()
+    client = await harness.connect()
+    await client.send(encoded(HEARTBEAT, HEARTBEAT, LeaveGroupRequest(), HEARTBEAT))
+    for number in range(2):
+        await wait_all_tasks_blocked()
+        assert (len(held), len(left)) == (2, 0)
+        held[number].connection.release_other_apis()
+    await wait_all_tasks_blocked()
+    assert (len(held), len(left)) == (3, 1)
+
+
+async def test_a_client_that_has_stopped_sending_gets_the_answers_to_its_produces(harness):
+    held = []
+    harness.table.register(ApiKey.PRODUCE, held.append)
+    harness.table.register(ApiKey.HEARTBEAT, held.append)
+    await harness.start()
+    client = await harness.connect()
+    await client.send(encoded(ProduceRequest(acks=-1), ProduceRequest(acks=-1), HEARTBEAT))
+    client.transport.end_sending()
+    for number in range(2):
+        await wait_all_tasks_blocked()
+        held[number].reply(ProduceResponse())
+        assert (await client.receive_response(ApiKey.PRODUCE, 4))[0] == number
+    assert await client.receive() is None
