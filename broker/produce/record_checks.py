@@ -7,6 +7,8 @@ A gzip batch of one megabyte may hold a gigabyte. So a batch is checked in the f
 2. In a turn of the event loop of its own, if it expands to no more than `_TURN_BYTES`.
 3. In a thread, one batch of the broker at a time. That bounds the memory, and leaves threads for the disk.
 
+Records count too where Python code handles them one by one, because a few kilobytes may hold a million of them.
+
 Later batches wait behind a batch that is not checked at once. There is one lane for each partition and connection, so
 that a producer's batches keep their order and other producers do not wait.
 """
@@ -21,7 +23,7 @@ from typing import Final, TypeAlias
 
 import trio
 
-from barnabas.protocol.errors import WireError
+from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import COMPRESSION_MASK, RecordBatch
 from barnabas.protocol.records.compression import COMPRESSOR, DECOMPRESSORS
 from barnabas.protocol.records.loops import COMPILED
@@ -88,3 +90,5 @@ class RecordChecks:
                 return await self._threads(validate)
         except WireError as error:
             return error.with_traceback(None)  # the traceback would keep the decompressor's memory
+        except MemoryError:
+            return WireError(ErrorCode.KAFKA_STORAGE_ERROR, "The broker has no memory to check the batch: try again")

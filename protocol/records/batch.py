@@ -27,9 +27,10 @@ from barnabas.protocol.records.compression import (
     DecompressionLimitExceeded,
     UnsupportedCompression,
     decompress,
+    decompress_pieces,
 )
 from barnabas.protocol.records.crc32c import crc32c
-from barnabas.protocol.types import Buffer
+from barnabas.protocol.types import Buffer, decode_varint
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -309,11 +310,29 @@ class RecordBatch:
     def outlines(self, payload: Buffer | None = None) -> Iterator[Outline]:
         """Like `columns`, but cheaper: lists of offsets, timestamps, keys, and whether each record is a tombstone.
 
-        Pass the `payload` if you have it already.
+        Pass the `payload` if you have it already. Otherwise the records are read like `stream`.
         """
         if payload is None:
-            payload = self.payload() if self._has_payload() else b""
+            return (outline for _, outline in self.stream())
         return self._portions(loops.outline, payload)
+
+    def stream(self) -> Iterator[tuple[memoryview, Outline]]:
+        """The records in order, some hundreds at a time: their bytes, and their outline.
+
+        They are decompressed as they are needed, so memory grows with the largest record and not with the batch.
+        """
+        pieces: Iterator[Buffer] = iter(())
+        if self._has_payload():
+            pieces = decompress_pieces(self.compression, self.view[BATCH_OVERHEAD:], DEFAULT_MAX_DECOMPRESSED)
+        left, held = self._count(), memoryview(b"")
+        while left:
+            held = _with_whole_record(held, pieces)
+            size, outline = self._portion(loops.outline, held, 0, left)
+            left -= len(outline[0])
+            yield held[:size], outline
+            held = held[size:]
+        if held or any(pieces):
+            raise CorruptRecords(f"bytes after the last of {self.records_count} records")
 
     def _has_payload(self) -> bool:
         # Compaction leaves an empty batch to keep its producer's sequence number. It may still name a codec.
@@ -322,22 +341,35 @@ class RecordBatch:
     def _portions(
         self, read: Callable[[Buffer, int, int, int, int], tuple[int, _Portion]], payload: Buffer
     ) -> Iterator[_Portion]:
-        left, position = self.records_count, 0
-        if left < 0:
-            raise CorruptRecords(f"a batch of {left} records")
+        left, position = self._count(), 0
         while left:
-            count = min(left, _PORTION_RECORDS)
-            try:
-                position, portion = read(payload, position, count, self.base_offset, self.base_timestamp)
-            except ValueError as error:
-                raise CorruptRecords(f"record {self.records_count - left} of {self.records_count}: {error}") from None
-            timestamps = portion[1]
-            left -= len(timestamps)
-            if self.attributes & TIMESTAMP_TYPE_FLAG:
-                timestamps[:] = [self.max_timestamp] * len(timestamps)
+            position, portion = self._portion(read, payload, position, left)
+            left -= len(portion[0])
             yield portion
         if position != len(payload):
             raise CorruptRecords(f"{len(payload) - position} bytes after the last of {self.records_count} records")
+
+    def _count(self) -> int:
+        if self.records_count < 0:
+            raise CorruptRecords(f"a batch of {self.records_count} records")
+        return self.records_count
+
+    def _portion(
+        self,
+        read: Callable[[Buffer, int, int, int, int], tuple[int, _Portion]],
+        payload: Buffer,
+        position: int,
+        left: int,
+    ) -> tuple[int, _Portion]:
+        """At least one of the `left` records from `position` on, and the position after those that were read."""
+        count = min(left, _PORTION_RECORDS)
+        try:
+            position, portion = read(payload, position, count, self.base_offset, self.base_timestamp)
+        except ValueError as error:
+            raise CorruptRecords(f"record {self.records_count - left} of {self.records_count}: {error}") from None
+        if self.attributes & TIMESTAMP_TYPE_FLAG:
+            portion[1][:] = [self.max_timestamp] * len(portion[1])
+        return position, portion
 
     def __repr__(self) -> str:
         return (
@@ -401,6 +433,30 @@ def end_txn_marker(record: Record) -> EndTxnMarker | None:
     if version < 0:
         raise CorruptRecords(f"the end of a transaction of version {version}")
     return EndTxnMarker(kind is ControlType.COMMIT, coordinator_epoch)
+
+
+def _with_whole_record(held: memoryview, pieces: Iterator[Buffer]) -> memoryview:
+    """`held`, and as many pieces as its first record needs. Less if the pieces end before that record does."""
+    if _has_whole_record(held):
+        return held
+    joined = bytearray(held)
+    for piece in pieces:
+        if not joined and _has_whole_record(piece):
+            return memoryview(piece)
+        joined += piece
+        if _has_whole_record(joined):
+            break
+    return memoryview(joined)
+
+
+def _has_whole_record(data: Buffer) -> bool:
+    try:
+        length, start = decode_varint(data, 0, max_bytes=5)
+    except IndexError:
+        return False
+    except ValueError:
+        return True  # more bytes would not mend it, and the reader reports the damage
+    return start + length <= len(data)
 
 
 def _as_records(columns: Columns) -> Iterator[Record]:

@@ -8,15 +8,16 @@ When a batch with tombstones is cleaned for the first time, it gets a delete hor
 removed. So does a marker whose transaction has no records left. The horizon takes the place of the base timestamp, a
 flag says so, and the records' timestamps are relative to it (KIP-534).
 
-Records are copied as they are, except for the deltas of their timestamps.
+Records are copied as they are, except for the deltas of their timestamps. A batch that expands to many megabytes is
+read twice as a stream, once to choose and once to copy, so that it is never in memory as a whole.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import compress as selected
 from operator import ge
-from typing import Final
+from typing import Final, TypeAlias
 
 from barnabas.protocol.records import loops
 from barnabas.protocol.records.batch import (
@@ -28,13 +29,17 @@ from barnabas.protocol.records.batch import (
     RecordBatch,
 )
 from barnabas.protocol.records.builder import assemble_batch
-from barnabas.protocol.records.compression import compress
+from barnabas.protocol.records.compression import compress, compress_pieces
 from barnabas.protocol.types import Buffer
 from barnabas.storage.compaction.offset_map import OffsetMap
 
 _EMPTY_FLAGS: Final = TIMESTAMP_TYPE_FLAG | TRANSACTIONAL_FLAG | CONTROL_FLAG
 _NEVER_MS: Final = 1 << 62
 """The latest delete horizon. Timestamps relative to it fit into 64 bits, even negative ones."""
+_MOST_HELD_BYTES: Final = 4 * 1024 * 1024
+
+_Runs: TypeAlias = Iterable[tuple[Buffer, int]]
+"""The bytes of a batch's records in parts, each with the number of its records."""
 
 
 class BatchFilter:
@@ -62,8 +67,12 @@ class BatchFilter:
             return empty
         if batch.is_control:
             return self._set_horizon(batch) if discard and horizon_ms is None else batch
-        payload, keep, latest, has_tombstones = batch.payload(), bytearray(), list[int](), False
-        for offsets, timestamps, keys, tombstones in batch.outlines(payload):
+        keep, latest, has_tombstones = bytearray(), list[int](), False
+        held, size = list[tuple[Buffer, int]](), 0
+        for data, (offsets, timestamps, keys, tombstones) in batch.stream():
+            size += len(data)
+            if size <= _MOST_HELD_BYTES:
+                held.append((data, len(offsets)))
             stays = self._choose(offsets, keys, tombstones, expired)
             keep += stays
             if any(stays):
@@ -71,13 +80,14 @@ class BatchFilter:
                 has_tombstones |= any(selected(tombstones, stays))
         if not latest:
             return empty
+        runs = held if size <= _MOST_HELD_BYTES else _runs(batch)
         if has_tombstones and horizon_ms is None:
-            return _rebuild(batch, payload, keep, max(latest), self._horizon_ms)
-        return batch if all(keep) else _rebuild(batch, payload, keep, max(latest), None)
+            return _rebuild(batch, runs, keep, max(latest), self._horizon_ms)
+        return batch if all(keep) else _rebuild(batch, runs, keep, max(latest), None)
 
     def _set_horizon(self, batch: RecordBatch) -> RecordBatch:
         latest = max(record.timestamp for record in batch.records())
-        return _rebuild(batch, batch.payload(), bytearray([True] * batch.records_count), latest, self._horizon_ms)
+        return _rebuild(batch, _runs(batch), bytearray([True] * batch.records_count), latest, self._horizon_ms)
 
     def _choose(
         self, offsets: Sequence[int], keys: Sequence[bytes | None], tombstones: Sequence[bool], expired: bool
@@ -92,14 +102,30 @@ class BatchFilter:
         return stays
 
 
+def _runs(batch: RecordBatch) -> _Runs:
+    for data, outline in batch.stream():
+        yield data, len(outline[0])
+
+
+def _retained(runs: _Runs, keep: bytearray, old_base: int, new_base: int) -> Iterator[Buffer]:
+    first = 0
+    for data, count in runs:
+        yield loops.retain(data, keep[first : first + count], old_base, new_base)
+        first += count
+
+
 def _rebuild(
-    batch: RecordBatch, payload: Buffer, keep: bytearray, max_timestamp: int, new_horizon_ms: int | None
+    batch: RecordBatch, runs: _Runs, keep: bytearray, max_timestamp: int, new_horizon_ms: int | None
 ) -> RecordBatch:
     """The batch with only the records whose byte in `keep` is 1, and perhaps a delete horizon."""
     base, attributes = batch.base_timestamp, batch.attributes
     if new_horizon_ms is not None:
         base, attributes = new_horizon_ms, attributes | DELETE_HORIZON_FLAG
-    body = compress(batch.compression, loops.retain(payload, keep, batch.base_timestamp, base))
+    pieces = _retained(runs, keep, batch.base_timestamp, base)
+    if isinstance(runs, list):  # zstd then knows the size, and needs less memory and time
+        body = compress(batch.compression, b"".join(pieces))
+    else:
+        body = b"".join(compress_pieces(batch.compression, filter(None, pieces)))
     return _batch(batch, attributes, base, max_timestamp, keep.count(1), body)
 
 

@@ -61,6 +61,8 @@ _MIN_LEGACY_BYTES = 14
 """The minimum length of a batch of any magic."""
 _MAX_RECORD_ERRORS = 100
 """Clients show only the first few. A million of them would make the answer larger than the request."""
+_RECORD_COST = 256
+"""A record that Python code handles takes about as long as this many bytes take to decompress."""
 _MOST_HELD_RATIO = 16
 _LEAST_HELD_BYTES = 16 * 1024 * 1024
 
@@ -80,7 +82,7 @@ class RecordError(NamedTuple):
 
 
 class OverBudget(Exception):
-    """The batch expands to more than the caller's budget. It is unchanged, and neither accepted nor refused."""
+    """The batch costs more than the caller's budget. It is unchanged, and neither accepted nor refused."""
 
 
 class RejectedRecords(WireError):
@@ -174,7 +176,7 @@ def validate_batch(batch: RecordBatch, *, config: ProduceRules, now_ms: int, bud
     refuse it.
 
     It is changed in place, unless it has to be compressed again. Raises OverBudget rather than decompress more than
-    `budget` bytes.
+    `budget` bytes, or spend as much time on compressed records one by one.
     """
     _check_header(batch, config)
     bounded = config.max_decompressed_record_bytes < NO_RECORD_LIMIT and batch.is_compressed
@@ -294,12 +296,17 @@ def _read_records(batch: RecordBatch, config: ProduceRules, now_ms: int, budget:
     try:
         if codec is Compression.LZ4:
             lz4_framing.check_framing(batch.view[BATCH_OVERHEAD:], min(budget, config.max_decompressed_bytes))
+        is_many = bool(codec) and batch.records_count * _RECORD_COST > budget
+        if is_many and not loops.COMPILED:
+            raise OverBudget
         max_timestamp, in_order = _check_records(batch, config, now_ms, budget)
         if config.log_append_time:
             max_timestamp = now_ms
         if target != codec or (codec and not in_order):
             if in_order and not batch.log_append_time:
                 return _recompress(batch, target, max_timestamp, config)
+            if is_many:
+                raise OverBudget
             return _rebuild(batch, target, config, now_ms)
     except DecompressionLimitExceeded as error:
         if budget < config.max_decompressed_bytes:

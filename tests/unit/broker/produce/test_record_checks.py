@@ -6,8 +6,9 @@ import pytest
 import trio
 
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.records.compression import Compression
-from barnabas.storage.log.validator import ProduceRules, only_batch, validate_batch
+from barnabas.protocol.records.builder import assemble_batch
+from barnabas.protocol.records.compression import Compression, compress
+from barnabas.storage.log.validator import OverBudget, ProduceRules, only_batch, validate_batch
 from tests.support.nodes.broker_harness import FakeConnection, batch, produced
 from tests.support.protocol.bombs import CODECS, bomb, now_ms
 
@@ -64,3 +65,38 @@ def test_one_huge_record_is_checked_in_little_memory(codec, target):
         assert tracemalloc.get_traced_memory()[1] < 4 << 20
     finally:
         tracemalloc.stop()
+
+
+async def test_other_apis_are_held_until_the_batch_is_in_the_log(topic):
+    one = FakeConnection()
+    topic.produce(("t", 0, bomb(Compression.GZIP, 1, 200_000, topic.now_ms)), connection=one)
+    assert one.holds == 1
+    await settle(topic)
+    assert one.holds == 0
+
+
+async def test_a_check_without_memory_refuses_its_batch_for_now(topic, monkeypatch):
+    async def no_memory(work):
+        raise MemoryError
+
+    monkeypatch.setattr(topic.record_checks, "_threads", no_memory)
+    request = topic.produce(("t", 0, bomb(Compression.GZIP, 1, 6 << 20, topic.now_ms)))
+    await settle(topic)
+    assert produced(request).error_code == ErrorCode.KAFKA_STORAGE_ERROR
+
+
+def test_numbering_many_records_again_counts_against_the_budget():
+    count, record = 20_000, bytes((14, 0, 0, 0, 1, 2, 65, 0))
+    data = assemble_batch(
+        compress(Compression.GZIP, record * count),
+        attributes=Compression.GZIP,
+        last_offset_delta=count - 1,
+        base_timestamp=0,
+        max_timestamp=0,
+        producer=(-1, -1, -1),
+        count=count,
+    )
+    sent, rules = only_batch(memoryview(data)), ProduceRules(full=True)
+    with pytest.raises(OverBudget):
+        validate_batch(sent, config=rules, now_ms=0, budget=4 << 20)
+    assert [each.offset for each in validate_batch(sent, config=rules, now_ms=0).records()] == list(range(count))

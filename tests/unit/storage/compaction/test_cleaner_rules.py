@@ -14,6 +14,7 @@ from barnabas.storage.log import segment_swap
 from barnabas.storage.log.segment_swap import SegmentTooLarge
 from barnabas.storage.log.timestamps import offset_for_timestamp
 from tests.support.nodes.compaction import clean, keyed_batch, marker_batch, records_of
+from tests.support.protocol.bombs import CODECS
 
 HOUR = 3_600_000
 NOW_MS = 1_700_000_000_000
@@ -377,3 +378,35 @@ def test_a_batch_of_thousands_keeps_the_last_record_of_each_key(compacted, key_b
     append(compacted, *((key, b"v") for key in keys))
     roll_and_clean(compacted)
     assert [offset for offset, _, _ in left(compacted)] == list(range(1100, 2601))
+
+
+@pytest.mark.parametrize("codec", CODECS, ids=lambda codec: codec.name)
+def test_a_batch_that_expands_enormously_is_searched_and_cleaned_in_little_memory(compacted, codec):
+    records = [(b"%d" % (number % 300), bytes(70_000 + number)) for number in range(400)]
+    append(compacted, *records, timestamps=range(400), codec=codec)
+    tracemalloc.start()
+    try:
+        assert offset_for_timestamp(compacted, 399).offset == 399
+        roll_and_clean(compacted)
+        assert tracemalloc.get_traced_memory()[1] < 14 << 20
+    finally:
+        tracemalloc.stop()
+    assert left(compacted)[:-1] == [(offset, *records[offset]) for offset in range(100, 400)]
+
+
+@pytest.mark.parametrize("piece_bytes", [1, 2, 7, 1000])
+def test_a_stream_finds_records_and_damage_wherever_its_pieces_end(monkeypatch, piece_bytes):
+    batch = keyed_batch([(b"a", b"1"), (b"bb", None), (b"c" * 100, b"3" * 200)])
+    payload = bytes(batch.payload())
+
+    def streamed(data):
+        pieces = (data[start : start + piece_bytes] for start in range(0, len(data), piece_bytes))
+        monkeypatch.setattr("barnabas.protocol.records.batch.decompress_pieces", lambda *_: pieces)
+        return list(batch.stream())
+
+    runs = streamed(payload)
+    assert b"".join(data for data, _ in runs) == payload
+    assert [key for _, outline in runs for key in outline[2]] == [b"a", b"bb", b"c" * 100]
+    for wrong in (payload + b"x", b"\xff" * 9, *(payload[:size] for size in range(len(payload)))):
+        with pytest.raises(CorruptRecords):
+            streamed(wrong)
