@@ -9,7 +9,7 @@ These rules hold:
   or expands to more raises `DecompressionLimitExceeded`. Any other defect raises `CorruptRecords`.
 * `decompress_pieces` gives the same bytes as a stream. It holds one piece, and the window that the codec looks back on.
 
-cramjam compresses. It cannot decompress a piece at a time, so zlib, lz4 and zstd do that. Each library is imported on
+cramjam compresses. It cannot decompress a piece at a time, so zlib, zstd and `lz4_reader` do that. Each is imported on
 first use: a node whose topics are not compressed never loads one.
 """
 
@@ -27,7 +27,7 @@ from typing import Any, TypeAlias
 from barnabas.protocol.errors import RemoteProtocolError
 from barnabas.protocol.types import Buffer
 
-_Frame: TypeAlias = Generator[bytes, None, int]
+_Frame: TypeAlias = Generator[Buffer, None, int]
 """Yields the pieces of the frame at the start of some data, and returns the compressed size of that frame."""
 
 
@@ -69,7 +69,7 @@ COMPRESSOR = "cramjam"
 DECOMPRESSORS = {
     Compression.GZIP: "zlib",
     Compression.SNAPPY: "cramjam",
-    Compression.LZ4: "lz4.frame",
+    Compression.LZ4: "barnabas.protocol.records.lz4_reader",
     Compression.ZSTD: "compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd",
 }
 """The module that decompresses each codec."""
@@ -177,7 +177,7 @@ def decompress_pieces(codec: Compression, data: Buffer, limit: int, *, lean: boo
         allowed = left
         if lean and codec is Compression.ZSTD and not _has_lean_window(rest):
             allowed = min(left, _LEAN_WINDOW_BYTES)
-        frame, size = _FRAMES[codec](rest), 0
+        frame, size = _frame(codec, rest, allowed), 0
         try:
             while (size := size + len(piece := next(frame))) <= allowed:
                 yield piece
@@ -189,6 +189,12 @@ def decompress_pieces(codec: Compression, data: Buffer, limit: int, *, lean: boo
                 continue
         exceeded = allowed if size > allowed and allowed < left else limit
         raise DecompressionLimitExceeded(f"{codec.name.lower()}: {len(data)} bytes expand to more than {exceeded}")
+
+
+def _frame(codec: Compression, data: memoryview, limit: int) -> _Frame:
+    if codec is Compression.LZ4:
+        return _lz4_frame(data, limit)
+    return _gzip_frame(data) if codec is Compression.GZIP else _zstd_frame(data)
 
 
 def _gzip_frame(data: memoryview) -> _Frame:
@@ -208,19 +214,12 @@ def _gzip_frame(data: memoryview) -> _Frame:
     return fed - len(decoder.unused_data)
 
 
-def _lz4_frame(data: memoryview) -> _Frame:
-    lz4 = _library(Compression.LZ4)
-    context, used, ended = lz4.create_decompression_context(), 0, False
-    while not ended:
-        try:
-            piece, taken, ended = lz4.decompress_chunk(context, data[used:], _PIECE_BYTES)
-        except RuntimeError as error:
-            raise CorruptRecords(f"lz4: {error}") from None
-        if not taken and not piece and not ended:
-            raise CorruptRecords("lz4: the frame is cut")
-        used += taken
-        yield piece
-    return used
+def _lz4_frame(data: memoryview, limit: int) -> _Frame:
+    try:
+        size: int = yield from _library(Compression.LZ4).read_frame(data, limit)
+    except ValueError as error:
+        raise CorruptRecords(f"lz4: {error}") from None
+    return size
 
 
 def _zstd_frame(data: memoryview) -> _Frame:
@@ -237,9 +236,6 @@ def _zstd_frame(data: memoryview) -> _Frame:
             raise CorruptRecords(f"zstd: {error}") from None
         yield piece
     return fed - len(decoder.unused_data)
-
-
-_FRAMES = {Compression.GZIP: _gzip_frame, Compression.LZ4: _lz4_frame, Compression.ZSTD: _zstd_frame}
 
 
 @cache

@@ -1,0 +1,60 @@
+"""The reader of lz4 frames agrees with the reference library, on valid and on damaged frames."""
+
+from __future__ import annotations
+
+import random
+
+import lz4.frame
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from barnabas.protocol.records.compression import Compression, CorruptRecords, DecompressionLimitExceeded, decompress
+
+OPTIONS = st.fixed_dictionaries(
+    {
+        **dict.fromkeys(("block_linked", "store_size", "block_checksum", "content_checksum"), st.booleans()),
+        "block_size": st.sampled_from([lz4.frame.BLOCKSIZE_MAX64KB, lz4.frame.BLOCKSIZE_MAX4MB]),
+    }
+)
+
+
+def mixed(chance, size):
+    part = chance.randbytes(chance.choice([3, 500, 70_000]))
+    return (part * (size // len(part) + 1))[:size]
+
+
+def ours(frame):
+    try:
+        return bytes(decompress(Compression.LZ4, frame, 1 << 24))
+    except CorruptRecords:
+        return None
+
+
+def theirs(frame):
+    try:
+        data, used, ended = lz4.frame.decompress_chunk(lz4.frame.create_decompression_context(), frame)
+    except RuntimeError:
+        return None
+    return data if ended and used == len(frame) else None
+
+
+@given(st.integers(), st.sampled_from([0, 1, 40, 3000, 65_536, 150_000]), OPTIONS, st.data())
+def test_both_read_the_same(seed, size, options, draw):
+    data = mixed(random.Random(seed), size)
+    frame = lz4.frame.compress(data, **options)
+    assert ours(frame) == data
+    assert ours(frame[: draw.draw(st.integers(0, len(frame) - 1))]) is None
+    damaged = bytearray(frame)
+    near_an_end = st.integers(-min(len(frame), 12), min(len(frame), 24) - 1)
+    damaged[draw.draw(near_an_end | st.integers(0, len(frame) - 1))] ^= 1 << draw.draw(st.integers(0, 7))
+    assert ours(bytes(damaged)) == theirs(bytes(damaged))
+
+
+@pytest.mark.parametrize("linked", [False, True])
+def test_the_limit_is_exact(linked):
+    frame = lz4.frame.compress(bytes(6_000_000), block_linked=linked)
+    assert len(decompress(Compression.LZ4, frame, 6_000_000)) == 6_000_000
+    for limit in (5_999_999, 1000):
+        with pytest.raises(DecompressionLimitExceeded):
+            decompress(Compression.LZ4, frame, limit)
