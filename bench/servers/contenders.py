@@ -25,8 +25,11 @@ JVM = (
     "-XX:+ExplicitGCInvokesConcurrent",
     "-XX:MaxInlineLevel=15",
     "-Djava.awt.headless=true",
+    "-XX:-UseDynamicNumberOfCompilerThreads",
 )
-"""The options that Kafka's own start script gives to Java."""
+"""The options that Kafka's own start script gives to Java. The last one is ours: a compiler's thread that ends would
+take its CPU time out of `compiler_cpu_of`, and Kafka would be billed for compiling.
+"""
 JVM_WARM_SECONDS = 10.0
 
 
