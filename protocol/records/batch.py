@@ -322,11 +322,13 @@ class RecordBatch:
         They are decompressed as they are needed, so memory grows with the largest record and not with the batch.
         """
         pieces: Iterator[Buffer] = iter(())
-        if self._has_payload():
-            pieces = decompress_pieces(self.compression, self.view[BATCH_OVERHEAD:], DEFAULT_MAX_DECOMPRESSED)
-        left, held = self._count(), memoryview(b"")
+        left, held = self._count(), self.view[BATCH_OVERHEAD:]
+        is_compressed = self.attributes & COMPRESSION_MASK and self._has_payload()
+        if is_compressed:
+            pieces, held = decompress_pieces(self.compression, held, DEFAULT_MAX_DECOMPRESSED), memoryview(b"")
         while left:
-            held = _with_whole_record(held, pieces)
+            if is_compressed:
+                held = _with_whole_record(held, pieces)
             size, outline = self._portion(loops.outline, held, 0, left)
             left -= len(outline[0])
             yield held[:size], outline

@@ -68,7 +68,8 @@ class BatchFilter:
         if batch.is_control:
             return self._set_horizon(batch) if discard and horizon_ms is None else batch
         keep, latest, has_tombstones = bytearray(), list[int](), False
-        held, size = list[tuple[Buffer, int]](), 0
+        held: list[tuple[Buffer, int]] = []
+        size = 0
         for data, (offsets, timestamps, keys, tombstones) in batch.stream():
             size += len(data)
             if size <= _MOST_HELD_BYTES:

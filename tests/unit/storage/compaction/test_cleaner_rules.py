@@ -396,7 +396,7 @@ def test_a_batch_that_expands_enormously_is_searched_and_cleaned_in_little_memor
 
 @pytest.mark.parametrize("piece_bytes", [1, 2, 7, 1000])
 def test_a_stream_finds_records_and_damage_wherever_its_pieces_end(monkeypatch, piece_bytes):
-    batch = keyed_batch([(b"a", b"1"), (b"bb", None), (b"c" * 100, b"3" * 200)])
+    batch = keyed_batch([(b"a", b"1"), (b"bb", None), (b"c" * 100, b"3" * 200)], codec=Compression.GZIP)
     payload = bytes(batch.payload())
 
     def streamed(data):
