@@ -155,6 +155,8 @@ def set_up(settings: Settings, **bound: object) -> LineWriter:
     stream = sys.stderr if path is None else _open(path)
     writer = LineWriter(stream)
     if settings.str("barnabas.log.format") == "json":
+        if _has_set_up_structlog():  # its output would take the events
+            sys.modules["structlog"].reset_defaults()
         _json_lines = _JsonLines(writer, bound)
     else:
         _set_up_console(writer, bound, colors=stream.isatty())

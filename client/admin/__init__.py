@@ -29,6 +29,12 @@ from barnabas.client.admin_types import (
     TransactionListing,
 )
 from barnabas.client.config_kinds import BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC
+from barnabas.client.errors import BrokerError as BrokerError
+from barnabas.client.errors import ClientError as ClientError
+from barnabas.client.offsets import ListedOffset as ListedOffset
+from barnabas.client.offsets import OffsetSpec as OffsetSpec
+from barnabas.protocol.acls import Acl as Acl
+from barnabas.protocol.acls import AclFilter as AclFilter
 
 __all__ = [
     "BROKER",

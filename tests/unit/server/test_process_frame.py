@@ -39,6 +39,14 @@ def run(path: Path, main: object, **settings: object) -> tuple[int, list[dict[st
     return code, [event for event in events if event.get("run") == path.name]
 
 
+def test_the_node_writes_its_own_log_though_structlog_was_set_up_before(tmp_path: Path) -> None:
+    async def main(process: NodeProcess) -> None:
+        process.started()
+
+    structlog.configure(processors=[])
+    assert [event["event"] for event in run(tmp_path, main)[1]] == ["node stopped"]
+
+
 def test_signal_stops_in_order(tmp_path: Path) -> None:
     async def main(process: NodeProcess) -> None:
         process.started()
