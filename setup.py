@@ -13,7 +13,7 @@ setup(
             "barnabas.protocol.records._compiled",
             ["src/barnabas/protocol/records/_compiled.c"],
             py_limited_api=True,
-            optional=True,  # without a compiler, protocol/records/twin.py does the work
+            optional=True,  # without a compiler, protocol/records/pure_python.py does the work
         )
     ],
     options={"bdist_wheel": {"py_limited_api": "cp311"}} if has_stable_abi else {},

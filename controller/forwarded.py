@@ -6,7 +6,7 @@ from barnabas.controller.controller import Controller, Decision
 from barnabas.controller.partitions.topics import described_configs
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
-from barnabas.metadata.answered import TOKEN_WITHOUT_PASSWORD, without_password
+from barnabas.metadata.forwarded_answers import TOKEN_WITHOUT_PASSWORD, without_password
 from barnabas.metadata.records import NoOpRecord
 from barnabas.metadata.users import token_hmac
 from barnabas.protocol import codec

@@ -23,7 +23,7 @@ from barnabas.controller.driver import ControllerDriver
 from barnabas.controller.handlers import broker_heartbeat, decide, envelope, quorum  # noqa: F401 - needed soon
 from barnabas.controller.metrics import ControllerStatus, add_controller_metrics, add_quorum_metrics
 from barnabas.controller.parts import ControllerParts
-from barnabas.controller.registration import ControllerIdentity, register
+from barnabas.controller.self_registration import ControllerIdentity, register
 from barnabas.controller.settings import controller_config
 from barnabas.controller.state.mutation_quota import MutationQuota
 from barnabas.metadata.features import KRAFT_VERSION, SUPPORTED

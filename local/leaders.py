@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from barnabas.client.admin_types import TopicDescription
 from barnabas.client.errors import ClientError
-from barnabas.local.orders import OrderRefused
+from barnabas.local.test_controls_client import OrderRefused
 
 if TYPE_CHECKING:
     from barnabas.client import Admin

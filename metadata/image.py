@@ -12,10 +12,10 @@ from dataclasses import dataclass, field
 import msgspec
 
 from barnabas.metadata.acls import AclsImage
-from barnabas.metadata.answered import AnsweredImage
 from barnabas.metadata.cluster import ClusterImage
 from barnabas.metadata.configs import ConfigsImage
 from barnabas.metadata.features import FeaturesImage
+from barnabas.metadata.forwarded_answers import AnsweredImage
 from barnabas.metadata.log_epochs import LogEpochs
 from barnabas.metadata.quotas import QuotasImage
 from barnabas.metadata.records import MetadataRecord, ProducerIdsRecord

@@ -12,7 +12,7 @@ from barnabas.operations.doctor.finding import Finding, Severity
 from barnabas.operations.drain import Drained, drain, undo_drain
 from barnabas.operations.errors import InvalidInput, MovesInProgress, NothingCommitted, OperationError, TooFewBrokers
 from barnabas.operations.events import LeftMoving, Notice, Progress
-from barnabas.operations.offsets import OffsetChange, Target, reset_offsets
+from barnabas.operations.offset_resets import OffsetChange, Target, reset_offsets
 from barnabas.operations.reassignment.moves import (
     Proposal,
     Verification,

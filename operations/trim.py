@@ -10,7 +10,7 @@ from barnabas.client.arguments.rules import instance_of
 from barnabas.client.errors import ClientError, ConfigurationError
 from barnabas.client.offsets import Place
 from barnabas.operations.arguments import Selection, selected
-from barnabas.operations.offsets import Target, offsets_of, places_of
+from barnabas.operations.offset_resets import Target, offsets_of, places_of
 
 
 @dataclass(frozen=True, slots=True)

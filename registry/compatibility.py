@@ -13,10 +13,10 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final, Protocol, TypeVar
 
+from barnabas.registry.comparison_budget import TooMuchWork
 from barnabas.registry.long_work import result_of
 from barnabas.registry.records import Schema
 from barnabas.registry.traits import Traits
-from barnabas.registry.work import TooMuchWork
 
 P = TypeVar("P", bound="Parsed")
 

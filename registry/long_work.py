@@ -19,8 +19,8 @@ from contextvars import ContextVar
 from functools import partial
 from typing import Any, Final, NoReturn, TypeVar
 
+from barnabas.registry.comparison_budget import TakesLong, few_steps
 from barnabas.registry.errors import RegistryError
-from barnabas.registry.work import TakesLong, few_steps
 
 T = TypeVar("T")
 LONG: Final = 20_000

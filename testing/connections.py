@@ -7,8 +7,8 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.client.blocking import Admin, Consumer
-from barnabas.local.orders import OrderRefused, StillInUse, order
 from barnabas.local.probe import probe_status
+from barnabas.local.test_controls_client import OrderRefused, StillInUse, order
 from barnabas.server.requests.injected_failures import FIXTURE_CLIENT_ID
 from barnabas.testing.errors import ClusterError
 

@@ -16,9 +16,9 @@ from barnabas.client.deserializer import RecordDeserializer
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord
 from barnabas.local.leaders import move_coordinator, move_leader
-from barnabas.local.orders import OrderRefused
 from barnabas.local.services import SERVICES
 from barnabas.local.services.in_thread import service_in_thread
+from barnabas.local.test_controls_client import OrderRefused
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.index import APIS
 from barnabas.testing import cluster, isolation

@@ -21,8 +21,8 @@ from barnabas.broker.partitions.purgatory import TimedPurgatory
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.compression import Compression
 from barnabas.replicated.answers import Decision
-from barnabas.replicated.contact import CONTACT_SECONDS
 from barnabas.replicated.records import RecordCodec
+from barnabas.replicated.stall_grace import CONTACT_SECONDS
 from barnabas.server.logging import get_logger
 
 if TYPE_CHECKING:

@@ -2,7 +2,7 @@
 
 These requests have waited in sockets. They only show that a member was alive when it sent them. If the member is gone,
 the broker finds its connection closed right after the request. Then the member gets no new session, only the time to
-make contact again (`replicated/contact.py`).
+make contact again (`replicated/stall_grace.py`).
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.server.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import LogDirectory
-from barnabas.storage.log.deferred import Removal
+from barnabas.storage.log.blocking_work import Removal
 from barnabas.storage.log_dirs.recovered_directory import reopen
 
 if TYPE_CHECKING:

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from barnabas.broker.replicas.replica_manager import ReplicaManager
     from barnabas.server.environment import Threads
     from barnabas.storage.disk.log_directory import LogDirectory
-    from barnabas.storage.log.deferred import Removal
+    from barnabas.storage.log.blocking_work import Removal
 
 log = get_logger("barnabas.broker.replica_moves")
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from barnabas.broker.background import Background
     from barnabas.storage.disk.disk import StorageError
-    from barnabas.storage.log.deferred import Removal
+    from barnabas.storage.log.blocking_work import Removal
 
 
 class Removals:

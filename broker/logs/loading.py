@@ -18,7 +18,7 @@ from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.folder_names import DELETED, STRAY
 from barnabas.storage.disk.log_directory import LogDirectory
-from barnabas.storage.log.deferred import Removal
+from barnabas.storage.log.blocking_work import Removal
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log_dirs.loading import LogLoad, Unclaimed
 from barnabas.storage.log_dirs.log_manager import LogManager

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from barnabas.protocol.records.batch import RecordBatch
     from barnabas.storage.config import LogConfig
     from barnabas.storage.log.append_result import AppendResult
-    from barnabas.storage.log.deferred import Removal
+    from barnabas.storage.log.blocking_work import Removal
     from barnabas.storage.log.partition_log import PartitionLog
 
 NO_EPOCH: Final = -1

@@ -24,7 +24,7 @@ from barnabas.server.settings.settings import Settings, SettingsError
 if TYPE_CHECKING:
     import random
 
-    from barnabas.client.schemas.asking import RegistryTls
+    from barnabas.client.schemas.failover import RegistryTls
     from barnabas.client.schemas.schema import Schema
     from barnabas.net.transport import Network
     from barnabas.protocol.records.batch import RecordBatch

@@ -19,10 +19,10 @@ from barnabas.local.control import cluster_of, nodes_of
 from barnabas.local.discovery import other_directories
 from barnabas.local.errors import LayoutError
 from barnabas.local.layout import DEFAULT_NAME, SECURITY_FOLDER, Layout, make_directory
-from barnabas.local.orders import OrderRefused, order
 from barnabas.local.probe import probe_statuses
 from barnabas.local.secure.protection import PASSWORD_FILE
 from barnabas.local.services import SERVICES
+from barnabas.local.test_controls_client import OrderRefused, order
 
 if TYPE_CHECKING:
     from barnabas.client import Admin as AsyncAdmin

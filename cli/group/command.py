@@ -19,7 +19,7 @@ from barnabas.cli.terminal.output import Done, show_outcomes
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
-from barnabas.operations import offsets
+from barnabas.operations import offset_resets
 
 app = noun("Show and change consumer groups and their offsets.")
 
@@ -119,7 +119,7 @@ def reset_offsets(
     wanted = parse_places(topic)
     if not wanted and not all_topics and not target.places:
         raise UsageError("which topics? Give --topic, --all-topics or --from-file")
-    plan = with_admin(access, lambda admin: offsets.reset_offsets(admin, group, target, wanted, execute=execute))
+    plan = with_admin(access, lambda admin: offset_resets.reset_offsets(admin, group, target, wanted, execute=execute))
     show_plan(plan, executed=execute, as_json=as_json)
 
 

@@ -14,7 +14,7 @@ from barnabas.cli.failures import UsageError
 from barnabas.cli.terminal.output import error_json, show_failures, show_json, show_table
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.offsets import Place
-from barnabas.operations.offsets import OffsetChange, Target
+from barnabas.operations.offset_resets import OffsetChange, Target
 
 
 def parse_target(

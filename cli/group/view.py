@@ -11,7 +11,7 @@ from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin, GroupDescription, GroupListing
 from barnabas.client.errors import ClientError
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
-from barnabas.operations.offsets import is_wanted
+from barnabas.operations.offset_resets import is_wanted
 from barnabas.operations.snapshot import ELECTION_SECONDS
 
 

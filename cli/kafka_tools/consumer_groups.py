@@ -17,7 +17,7 @@ from barnabas.cli.kafka_tools.group_tables import describe
 from barnabas.cli.kafka_tools.options import Options, all_good, good, table
 from barnabas.client.admin import Admin, GroupListing
 from barnabas.client.errors import ClientError
-from barnabas.operations import offsets
+from barnabas.operations import offset_resets
 
 _TARGETS: Final = ("--to-earliest", "--to-latest", "--to-current")
 _TARGETS_WITH_NUMBER: Final = ("--to-offset", "--shift-by")
@@ -142,7 +142,8 @@ async def _reset(found: Namespace, admin: Admin) -> None:
         file=None if found.from_file is None else Path(found.from_file),
     )
     plans = {
-        name: await offsets.reset_offsets(admin, name, target_of(group=name), wanted, execute=False) for name in names
+        name: await offset_resets.reset_offsets(admin, name, target_of(group=name), wanted, execute=False)
+        for name in names
     }
     for name, plan in plans.items() if found.execute else ():
         all_good((await admin.alter_group_offsets(name, {move.place: move.after for move in plan})).values())

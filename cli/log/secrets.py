@@ -7,7 +7,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from barnabas.broker.dynamic_config import is_secret
-from barnabas.metadata.answered import without_password
+from barnabas.metadata.forwarded_answers import without_password
 from barnabas.metadata.records import ConfigRecord, NoOpRecord, ResourceType, UserScramCredentialRecord
 from barnabas.server.settings.settings import HIDDEN
 

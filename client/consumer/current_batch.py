@@ -17,7 +17,7 @@ import trio
 from barnabas.client.consumer.fetcher import Fetching
 from barnabas.client.deserializer import Deserializer, Interruptible, UndecodableRecord
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
-from barnabas.client.groups.handed_out import HandedOut
+from barnabas.client.groups.uncommitted_partitions import HandedOut
 from barnabas.client.positions import ConsumerRecord, Cursor, K, Place, Position, V
 
 

@@ -17,10 +17,10 @@ from barnabas.client.errors import AuthenticationFailed
 from barnabas.client.network.connection_core import ConnectionCore, OpenRequest
 from barnabas.client.network.login_network import LoginNetwork
 from barnabas.net.addresses import host_port_text
-from barnabas.net.foreign import foreign_protocol
 from barnabas.net.frames import FrameReader, FrameTooLarge
 from barnabas.net.send_queue import SendQueue
 from barnabas.net.transport import Network, TlsError, Transport
+from barnabas.net.wrong_protocol import foreign_protocol
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError
 from barnabas.protocol.message import RequestMessage, ResponseMessage

@@ -11,8 +11,8 @@ from collections.abc import Mapping
 from typing import Any, Final, Literal, TypeAlias, Unpack
 
 from barnabas.client.schemas.arguments import checked_client
-from barnabas.client.schemas.asking import Asking, RegistryTls
 from barnabas.client.schemas.blocking import Blocking, blocking
+from barnabas.client.schemas.failover import Asking, RegistryTls
 from barnabas.client.schemas.schema import Compatibility, Schema, SchemaVersion
 from barnabas.client.settings import settings_of
 from barnabas.net.transport import Network

@@ -1,4 +1,4 @@
-/* The loops over the records of a batch. twin.py has the same functions in Python, and says what each one does.
+/* The loops over the records of a batch. pure_python.py has the same functions, and says what each one does.
  *
  * A record is:
  *

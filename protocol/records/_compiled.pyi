@@ -1,7 +1,7 @@
 # The compiled functions have the signatures of their twins.
-from barnabas.protocol.records.twin import check as check
-from barnabas.protocol.records.twin import decode as decode
-from barnabas.protocol.records.twin import encode as encode
-from barnabas.protocol.records.twin import murmur2 as murmur2
-from barnabas.protocol.records.twin import outline as outline
-from barnabas.protocol.records.twin import retain as retain
+from barnabas.protocol.records.pure_python import check as check
+from barnabas.protocol.records.pure_python import decode as decode
+from barnabas.protocol.records.pure_python import encode as encode
+from barnabas.protocol.records.pure_python import murmur2 as murmur2
+from barnabas.protocol.records.pure_python import outline as outline
+from barnabas.protocol.records.pure_python import retain as retain

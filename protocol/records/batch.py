@@ -35,7 +35,7 @@ from barnabas.protocol.types import Buffer, decode_varint
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from barnabas.protocol.records.twin import Columns, Outline
+    from barnabas.protocol.records.pure_python import Columns, Outline
 
 __all__ = [
     "BATCH_OVERHEAD",

@@ -31,7 +31,7 @@ from barnabas.protocol.records.batch import (
     checksum,
 )
 from barnabas.protocol.records.compression import Compression, compress
-from barnabas.protocol.records.twin import write_record
+from barnabas.protocol.records.pure_python import write_record
 from barnabas.protocol.types import Buffer
 
 if TYPE_CHECKING:

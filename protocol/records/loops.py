@@ -1,7 +1,7 @@
 """The loops over a batch's records: from the compiled module if it is there, and otherwise from its twin in Python.
 
-`twin.py` says what each function does. `BARNABAS_PURE_PYTHON=1` chooses the twin, for tests and benchmarks. A compiled
-module that is there but cannot be loaded is an error.
+`pure_python.py` says what each function does. `BARNABAS_PURE_PYTHON=1` chooses the twin, for tests and benchmarks. A
+compiled module that is there but cannot be loaded is an error.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ if COMPILED:
         retain,
     )
 else:
-    from barnabas.protocol.records.twin import check, decode, encode, murmur2, outline, retain
+    from barnabas.protocol.records.pure_python import check, decode, encode, murmur2, outline, retain
 
 
 def describe() -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from barnabas.raft.messages import VoteRequest
-from barnabas.raft.roles.election import Nominee
+from barnabas.raft.roles.vote_counting import Nominee
 
 if TYPE_CHECKING:
     from barnabas.raft.quorum_state import QuorumState

@@ -15,7 +15,7 @@ import math
 from typing import TYPE_CHECKING
 
 from barnabas.protocol.errors import ErrorCode
-from barnabas.raft import own_place
+from barnabas.raft import own_voter_entry
 from barnabas.raft.messages import FetchRequest, FetchResponse, FetchSnapshotResponse, Response, VoteRequest
 from barnabas.raft.ready import Message
 from barnabas.raft.roles import fetching
@@ -64,7 +64,7 @@ class Follower(Role):
             state.become_prospective(now)
         elif state.may_fetch:
             self._show_life_at = math.inf
-            if not own_place.maybe_ask(state, self.leader_endpoint, self.leader_id, now):
+            if not own_voter_entry.maybe_ask(state, self.leader_endpoint, self.leader_id, now):
                 fetching.maybe_send(state, self.leader_endpoint, self.leader_id, now)
         elif self._show_life_at == math.inf:
             self._show_life_at = now + state.config.fetch_max_wait

@@ -13,7 +13,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING
 
-from barnabas.raft import own_place
+from barnabas.raft import own_voter_entry
 from barnabas.raft.messages import (
     FetchRequest,
     FetchResponse,
@@ -66,7 +66,9 @@ class Observer(Role):
         if not self.state.log.is_synced:
             return
         if self.leader_endpoint is not None and not self._is_lost:
-            if not self._is_doubtful and own_place.maybe_ask(self.state, self.leader_endpoint, self.leader_id, now):
+            if not self._is_doubtful and own_voter_entry.maybe_ask(
+                self.state, self.leader_endpoint, self.leader_id, now
+            ):
                 self.deadline = max(self.deadline, now + self.state.config.request_timeout)
                 return
             max_wait = 0.0 if self._is_doubtful else None

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from barnabas.raft.messages import VoteRequest
 from barnabas.raft.roles import fetching
-from barnabas.raft.roles.election import Nominee
+from barnabas.raft.roles.vote_counting import Nominee
 from barnabas.raft.voters import ReplicaKey, VoterEndpoint
 
 if TYPE_CHECKING:

@@ -16,9 +16,9 @@ from collections.abc import Callable, Mapping, Sequence
 from fractions import Fraction
 from typing import Any, Final, NamedTuple
 
+from barnabas.registry.comparison_budget import Work
 from barnabas.registry.formats.json_text import json_text
 from barnabas.registry.formats.json_types import JsonType
-from barnabas.registry.work import Work
 
 
 class Reason(NamedTuple):

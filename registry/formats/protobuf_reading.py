@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from google.protobuf.descriptor_pb2 import DescriptorProto, FeatureSet, FieldDescriptorProto, FileDescriptorProto
 
-from barnabas.registry.work import Work
+from barnabas.registry.comparison_budget import Work
 
 _GROUPS: Final[Mapping[int, str]] = {
     getattr(FieldDescriptorProto, f"TYPE_{name.upper()}"): group

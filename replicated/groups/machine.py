@@ -34,7 +34,6 @@ from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest
 from barnabas.protocol.messages.sync_group import SyncGroupRequest
 from barnabas.protocol.messages.txn_offset_commit import TxnOffsetCommitRequest
 from barnabas.replicated.answers import Decision, Waiter
-from barnabas.replicated.contact import CONTACT_SECONDS, HEARTBEAT_SECONDS
 from barnabas.replicated.groups.classic.group import ClassicGroup
 from barnabas.replicated.groups.classic.join import ClassicJoins, Join, check_join, refusal
 from barnabas.replicated.groups.classic.membership import ClassicMembers, left
@@ -55,6 +54,7 @@ from barnabas.replicated.groups.offsets.fetch import fetch_offsets
 from barnabas.replicated.groups.offsets.state import Offsets
 from barnabas.replicated.records import CoordinatorRecord, Record, TransactionEnd
 from barnabas.replicated.runtime import Result
+from barnabas.replicated.stall_grace import CONTACT_SECONDS, HEARTBEAT_SECONDS
 
 if TYPE_CHECKING:
     from barnabas.metadata.delta import MetadataDelta

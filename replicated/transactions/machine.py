@@ -33,9 +33,9 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.transaction_log_key import TransactionLogKey
 from barnabas.protocol.messages.transaction_log_value import TransactionLogValue
 from barnabas.replicated.answers import Answer, Decision, Waiter
-from barnabas.replicated.contact import CONTACT_SECONDS, Clocks
 from barnabas.replicated.records import CoordinatorRecord, Record
 from barnabas.replicated.runtime import Result
+from barnabas.replicated.stall_grace import CONTACT_SECONDS, Clocks
 from barnabas.replicated.transactions import ending, init_producer_id
 from barnabas.replicated.transactions.config import TransactionConfig
 from barnabas.replicated.transactions.init_producer_id import ProducerIdentity

@@ -44,7 +44,7 @@ from barnabas.server.quorum.snapshot_files import SnapshotFiles
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.checkpoint import PARTITION_METADATA, format_partition_metadata
 from barnabas.storage.disk.disk import Disk, LogSlice
-from barnabas.storage.log.deferred import Flush, Removal
+from barnabas.storage.log.blocking_work import Flush, Removal
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import open_log
 

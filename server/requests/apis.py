@@ -122,7 +122,9 @@ APIS: Final[Mapping[ApiKey, Served]] = {
     # From brokers and controllers to the active controller
     ApiKey.ENVELOPE: Served(controller="envelope"),
     ApiKey.BROKER_REGISTRATION: _decided("brokers.registration"),
-    ApiKey.BROKER_HEARTBEAT: Served(None, "broker_heartbeat", "brokers.heartbeats", extended=("broker_load", "Heartbeat")),
+    ApiKey.BROKER_HEARTBEAT: Served(
+        None, "broker_heartbeat", "brokers.heartbeats", extended=("broker_load", "Heartbeat")
+    ),
     ApiKey.CONTROLLER_REGISTRATION: _decided("brokers.registration"),
     ApiKey.ALTER_PARTITION: _decided("partitions.alter_partition"),
     ApiKey.ASSIGN_REPLICAS_TO_DIRS: _decided("brokers.directories"),

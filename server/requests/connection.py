@@ -19,9 +19,9 @@ import msgspec
 import trio
 
 from barnabas.net.descriptors import SHORTAGES
-from barnabas.net.foreign import HTTP_ANSWER, foreign_protocol
 from barnabas.net.frames import FrameReader, FrameTooLarge, NoMemoryForFrame
 from barnabas.net.transport import Transport
+from barnabas.net.wrong_protocol import HTTP_ANSWER, foreign_protocol
 from barnabas.protocol.errors import RemoteProtocolError
 from barnabas.protocol.types import Part
 from barnabas.server.authentication.principal import ANONYMOUS, Principal

@@ -15,10 +15,10 @@ from barnabas.server.authentication.principal import ANONYMOUS, Principal
 from barnabas.server.logging import get_logger
 from barnabas.server.monitoring.connection_warnings import Complaints
 from barnabas.server.settings.settings import Settings, SettingsError
-from barnabas.server.tls.fitness import out_of_date
 from barnabas.server.tls.principal_mapping import distinguished_name, subject_of, user_name
 from barnabas.server.tls.profile import CLIENT_AUTH, Profile
 from barnabas.server.tls.renewal import RenewedContext
+from barnabas.server.tls.replacement_checks import out_of_date
 
 log = get_logger("barnabas.server.tls")
 

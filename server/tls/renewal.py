@@ -25,7 +25,8 @@ from barnabas.client.tls.contexts import identify, trust
 from barnabas.client.tls.stores import Authorities, Identity, files_of, read_authorities, read_identity
 from barnabas.server.logging import get_logger
 from barnabas.server.settings.settings import SettingsError
-from barnabas.server.tls.fitness import (
+from barnabas.server.tls.profile import Profile
+from barnabas.server.tls.replacement_checks import (
     Stores,
     handshake_error,
     trusting_anybody,
@@ -33,7 +34,6 @@ from barnabas.server.tls.fitness import (
     why_renamed,
     why_unfit,
 )
-from barnabas.server.tls.profile import Profile
 
 log = get_logger("barnabas.server.tls")
 

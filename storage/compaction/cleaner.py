@@ -40,7 +40,7 @@ from barnabas.storage.compaction.plan import Dirt, group_segments
 from barnabas.storage.compaction.record_filter import BatchFilter
 from barnabas.storage.compaction.transactions import CleanedTransactions
 from barnabas.storage.disk.disk import File, StorageError
-from barnabas.storage.log.deferred import Removal
+from barnabas.storage.log.blocking_work import Removal
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.segment_swap import CleanedSegment
 from barnabas.storage.producers.state import ProducerStates

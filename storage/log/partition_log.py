@@ -23,7 +23,7 @@ from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import Buffer, Disk, LogSlice, StorageError
 from barnabas.storage.log import leader_epochs as epochs_file
 from barnabas.storage.log.append_result import AppendResult
-from barnabas.storage.log.deferred import Flush, Removal
+from barnabas.storage.log.blocking_work import Flush, Removal
 from barnabas.storage.log.follower_append import checked_batches, runs
 from barnabas.storage.log.leader_epochs import LeaderEpochs
 from barnabas.storage.log.producer_snapshots import ProducerSnapshots, load_producers
@@ -339,7 +339,7 @@ class PartitionLog:
         )
 
     def prepare_flush(self) -> Flush | None:
-        """Begin to make everything durable (`deferred.py`). None if it is durable, or if a flush is under way.
+        """Begin to make everything durable (`blocking_work.py`). None if it is durable, or if a flush is under way.
 
         Raises StorageError.
         """

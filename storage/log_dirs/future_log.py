@@ -23,7 +23,7 @@ from barnabas.storage.disk.checkpoint import MOVING_TO, PARTITION_METADATA, form
 from barnabas.storage.disk.disk import LogSlice
 from barnabas.storage.disk.folder_names import FUTURE, marked
 from barnabas.storage.disk.log_directory import LogDirectory
-from barnabas.storage.log.deferred import Checkpoint, Flush, Removal
+from barnabas.storage.log.blocking_work import Checkpoint, Flush, Removal
 from barnabas.storage.log.leader_epochs import LeaderEpochs
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import open_log

@@ -23,7 +23,7 @@ from barnabas.storage.disk.checkpoint import (
 from barnabas.storage.disk.disk import Disk, StorageError
 from barnabas.storage.disk.folder_names import DELETED, STRAY, partition_of
 from barnabas.storage.disk.log_directory import LogDirectory, WrongDirectory
-from barnabas.storage.log.deferred import Checkpoint, Removal, Write
+from barnabas.storage.log.blocking_work import Checkpoint, Removal, Write
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import open_log
 from barnabas.storage.log_dirs.loading import LogLoad, topic_id_in

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.local.orders import OrderRefused, order
+from barnabas.local.test_controls_client import OrderRefused, order
 from barnabas.testing import kafka
 
 

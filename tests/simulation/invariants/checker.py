@@ -19,7 +19,7 @@ from typing import Any, Final
 
 import trio
 
-from barnabas.replicated.contact import CONTACT_SECONDS
+from barnabas.replicated.stall_grace import CONTACT_SECONDS
 from tests.simulation.history.losses import Losses
 from tests.simulation.invariants.balancer import BalancerInvariants
 from tests.simulation.invariants.cleaning import CleaningInvariants

@@ -28,7 +28,7 @@ from unittest import mock
 import trio
 
 from barnabas.protocol.records.batch import ControlType, RecordBatch, control_type
-from barnabas.storage.log.deferred import Removal
+from barnabas.storage.log.blocking_work import Removal
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.segments.segment import Segment
 from tests.simulation.invariants.markers import check_rewritten

@@ -11,7 +11,7 @@ from barnabas.client.admin import Admin
 from barnabas.client.admin_types import NewTopic
 from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.client.consumer import Consumer
-from barnabas.replicated.contact import CONTACT_SECONDS
+from barnabas.replicated.stall_grace import CONTACT_SECONDS
 from tests.simulation.trace import Trace
 from tests.simulation.world import scheduler
 from tests.simulation.world.cluster import Cluster

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from barnabas.storage.log.deferred import Removal
+from barnabas.storage.log.blocking_work import Removal
 from barnabas.storage.log.partition_log import PartitionLog
 
 

@@ -17,9 +17,9 @@ from array import array
 from itertools import pairwise
 from pathlib import Path
 
-from barnabas.protocol.records import twin
+from barnabas.protocol.records import pure_python
 
-SOURCE = Path(twin.__file__).with_name("_compiled.c")
+SOURCE = Path(pure_python.__file__).with_name("_compiled.c")
 COMPILER = shlex.split(os.environ.get("CC", "cc"))
 WARNINGS = ["-std=c11", "-Wall", "-Wextra", "-Wshadow", "-Werror"]
 SANITIZERS = ["-fsanitize=address,undefined", "-fno-sanitize-recover=all", "-g", "-O1"]
@@ -53,7 +53,7 @@ def compare(compiled, data, count, base, cuts, keep):
     results = []
     for name, *arguments in calls:
         results.append(outcome(getattr(compiled, name), *arguments))
-        assert results[-1] == outcome(getattr(twin, name), *arguments), (name, arguments)
+        assert results[-1] == outcome(getattr(pure_python, name), *arguments), (name, arguments)
     assert results[0] == results[1], "the pieces make no difference"
 
 
@@ -90,7 +90,7 @@ def run_seed(compiled, seed):
         tuple([(chance.choice(names), _field(chance)) for _ in range(chance.randrange(3))] for _ in range(count)),
     )
     valid = compiled.encode(*columns, base)
-    assert valid == twin.encode(*columns, base)
+    assert valid == pure_python.encode(*columns, base)
     for data in (valid, *(_damaged(chance, valid) for _ in range(6))):
         claimed = count if chance.random() < 0.8 else chance.choice([-1, count + 1, count - 1, (1 << 31) - 1])
         cuts = [chance.randint(0, len(data)) for _ in range(chance.randrange(5))]

@@ -10,7 +10,7 @@ import h11
 import pytest
 
 from barnabas.client.errors import ClientError
-from barnabas.client.schemas.asking import Asking
+from barnabas.client.schemas.failover import Asking
 from barnabas.registry.decisions.decision import Decision
 from barnabas.registry.errors import RegistryError
 from barnabas.registry.formats.library import Library, Limits

@@ -8,9 +8,9 @@ import pytest
 
 from barnabas.controller.forwarded import handle_once
 from barnabas.controller.state.context import RequestContext
-from barnabas.metadata import answered
-from barnabas.metadata.answered import AnsweredImage
+from barnabas.metadata import forwarded_answers
 from barnabas.metadata.delta import MetadataDelta
+from barnabas.metadata.forwarded_answers import AnsweredImage
 from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.metadata.records import FeatureLevelRecord, NoOpRecord
 from barnabas.protocol import codec
@@ -129,8 +129,8 @@ def test_a_snapshot_knows_it_as_well(h: ControllerHarness) -> None:
 
 
 def test_only_the_last_ones_are_kept(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(answered, "MOST", 3)
-    monkeypatch.setattr(answered, "MOST_BYTES", 100)
+    monkeypatch.setattr(forwarded_answers, "MOST", 3)
+    monkeypatch.setattr(forwarded_answers, "MOST_BYTES", 100)
 
     def kept(*sizes: int) -> list[int]:
         image = AnsweredImage()

@@ -10,13 +10,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from barnabas.protocol.records import _compiled, twin
+from barnabas.protocol.records import _compiled, pure_python
 from tests.support.protocol.record_fuzz import INT64, SOURCE, compare, fuzz
 
 numbers = st.integers(-100, 100) | st.integers(-INT64, INT64 - 1)
 fields = st.none() | st.binary(max_size=80) | st.just(bytes(9000))
 rows = st.lists(st.tuples(numbers, fields, fields, st.lists(st.tuples(st.text(max_size=5), fields), max_size=3)))
-both = pytest.mark.parametrize("module", [_compiled, twin], ids=["compiled", "twin"])
+both = pytest.mark.parametrize("module", [_compiled, pure_python], ids=["compiled", "twin"])
 
 
 def columns_of(records):
@@ -26,15 +26,15 @@ def columns_of(records):
 @given(rows, numbers)
 def test_both_write_the_same_and_read_it_back(records, base):
     data = _compiled.encode(*columns_of(records), base)
-    assert data == twin.encode(*columns_of(records), base)
+    assert data == pure_python.encode(*columns_of(records), base)
     expected = (list(range(7, 7 + len(records))), *map(list, columns_of(records)))
-    for module in (_compiled, twin):
+    for module in (_compiled, pure_python):
         assert module.decode(data, 0, len(records), 7, base) == (len(data), expected)
 
 
 @given(rows, numbers, st.data())
 def test_both_find_the_same_in_valid_and_damaged_records(records, base, draws):
-    data = bytearray(twin.encode(*columns_of(records), base))
+    data = bytearray(pure_python.encode(*columns_of(records), base))
     places = st.integers(0, len(data))
     for at, size, other in draws.draw(
         st.lists(st.tuples(places, st.integers(0, 2), st.binary(max_size=2)), max_size=3)

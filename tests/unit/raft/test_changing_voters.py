@@ -11,7 +11,7 @@ from dataclasses import replace
 import pytest
 
 from barnabas.protocol.errors import ErrorCode
-from barnabas.raft import own_place
+from barnabas.raft import own_voter_entry
 from barnabas.raft.roles.leader import Leader
 from tests.support.raft.membership import refused
 from tests.support.raft.simulation import Faults, Simulation, Violation
@@ -107,6 +107,6 @@ def test_a_change_that_loses_the_majority_is_found(monkeypatch: pytest.MonkeyPat
 
 
 def test_a_voter_that_keeps_its_new_address_to_itself_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(own_place, "maybe_ask", lambda *_: False)
+    monkeypatch.setattr(own_voter_entry, "maybe_ask", lambda *_: False)
     with pytest.raises(AssertionError):
         test_a_voter_that_moved_tells_the_others()

@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
+from barnabas.registry.comparison_budget import MOST_STEPS, TooMuchWork, Work, most_steps
 from barnabas.registry.compatibility import Parsed
 from barnabas.registry.formats import avro
 from barnabas.registry.formats.library import Library, Limits
 from barnabas.registry.records import Schema
 from barnabas.registry.state import State
 from barnabas.registry.subjects import Subject
-from barnabas.registry.work import MOST_STEPS, TooMuchWork, Work, most_steps
 from tests.support.registry.memory_registry import MemoryRegistry
 
 
@@ -70,7 +70,7 @@ def protobuf_doubling(leaf: str, depth: int = 16) -> str:
 async def test_a_comparison_that_would_take_for_ever(
     monkeypatch: pytest.MonkeyPatch, kind: str, before: str, after: str
 ) -> None:
-    monkeypatch.setattr("barnabas.registry.work.MOST_STEPS", 20_000)
+    monkeypatch.setattr("barnabas.registry.comparison_budget.MOST_STEPS", 20_000)
     registry = MemoryRegistry()
     given = {"schema": before, "schemaType": kind}
     await registry("POST /subjects/s/versions", given)
@@ -87,7 +87,7 @@ async def test_references_that_only_lead_on() -> None:
 
 
 async def test_imported_messages_that_have_each_other_twice(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("barnabas.registry.work.MOST_STEPS", 20_000)
+    monkeypatch.setattr("barnabas.registry.comparison_budget.MOST_STEPS", 20_000)
     registry = MemoryRegistry()
     for number, leaf in enumerate(("int32", "string"), start=1):
         await registry.register(f"lib{number}", protobuf_doubling(leaf), schemaType="PROTOBUF")

@@ -11,8 +11,8 @@ import pytest
 import trio
 import trio.testing
 
+from barnabas.registry.comparison_budget import Work
 from barnabas.registry.long_work import LONG, result_of
-from barnabas.registry.work import Work
 from barnabas.registry.workers import Workers
 from tests.support.registry.memory_registry import MemoryRegistry
 

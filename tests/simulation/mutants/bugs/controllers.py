@@ -13,7 +13,7 @@ from barnabas.broker.metadata.loader import MetadataLoader
 from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.controller import configs as controller_configs
 from barnabas.controller import driver
-from barnabas.controller.brokers import fencing, registration
+from barnabas.controller.brokers import heartbeats, registration
 from barnabas.controller.handlers.envelope import EnvelopeHandler
 from barnabas.controller.partitions import alter_partition as isr
 from barnabas.controller.partitions import partition_change
@@ -126,7 +126,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "heartbeats are answered when everything is committed",
-        (wrapped(fencing, "handle_broker_heartbeat", _wait_for_all_commits),),
+        (wrapped(heartbeats, "handle_broker_heartbeat", _wait_for_all_commits),),
         seed=13,
         kinds=("slow syncs",),
         pause=4.0,

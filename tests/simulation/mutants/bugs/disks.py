@@ -10,7 +10,7 @@ from barnabas.broker.log_dirs import assignment_sender
 from barnabas.broker.log_dirs.assignment_sender import AssignmentSender
 from barnabas.broker.log_dirs.recovered_directories import ReturnedDirectories
 from barnabas.broker.logs.disk_space import DiskSpace
-from barnabas.controller.brokers import directories, fencing, registration
+from barnabas.controller.brokers import directories, heartbeats, registration
 from barnabas.controller.partitions import alter_partition, partition_change
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.records import DIRECTORY_LOST
@@ -92,7 +92,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "a controller takes no notice of a log directory that failed",
-        (Patch(fencing, "directories_failed", _none),),
+        (Patch(heartbeats, "directories_failed", _none),),
         seed=1,
         alone=failed_directories.run,
     ),

@@ -7,7 +7,7 @@ from typing import Any, Final
 from unittest import mock
 
 from barnabas.protocol.records.batch import RecordBatch
-from barnabas.storage.log.deferred import Flush
+from barnabas.storage.log.blocking_work import Flush
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import _Opening
 from barnabas.storage.log_dirs import loading

@@ -13,8 +13,8 @@ import trio.testing
 
 from barnabas.broker.groups.late_requests import LateRequests
 from barnabas.protocol.errors import ErrorCode
-from barnabas.replicated.contact import CONTACT_SECONDS, HEARTBEAT_SECONDS
 from barnabas.replicated.groups.config import GroupConfig
+from barnabas.replicated.stall_grace import CONTACT_SECONDS, HEARTBEAT_SECONDS
 from barnabas.replicated.transactions.metadata import TransactionState
 from barnabas.server.timers import Timers
 from tests.support.coordinators.consumer_groups import ConsumerGroupsHarness, Member

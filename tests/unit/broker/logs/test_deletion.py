@@ -7,7 +7,7 @@ import pytest
 from barnabas.broker.logs.deletion import Removals
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.real_disk import RealDisk
-from barnabas.storage.log.deferred import Removal
+from barnabas.storage.log.blocking_work import Removal
 
 
 class Background:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.net.foreign import foreign_protocol
+from barnabas.net.wrong_protocol import foreign_protocol
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from barnabas.client.groups.committed import CommitFailed
-from barnabas.client.groups.handed_out import HandedOut
+from barnabas.client.groups.uncommitted_partitions import HandedOut
 
 
 def test_what_stays_may_be_committed() -> None:
