@@ -85,7 +85,7 @@ def chosen_loads(names: list[str], nodes: int | None) -> dict[int, list[Load]]:
 
 def chosen_contenders(options: argparse.Namespace) -> list[Contender]:
     """In the order of the tables' columns. Says which ones this machine cannot run."""
-    ours, pure = contenders.barnabas(), contenders.barnabas(PURE, pure=True)
+    ours, pure = contenders.this_checkout(), contenders.this_checkout(PURE, pure=True)
     found = [ours]
     if pure.version == ours.version:
         print("Barnabas runs without its compiled module, so it has only one column", file=sys.stderr)

@@ -6,7 +6,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from tests.support.kafka import apache_kafka
@@ -53,6 +53,15 @@ def barnabas(name: str = BARNABAS, scripts: Path = Path(sys.executable).parent, 
     environment = {"BARNABAS_PURE_PYTHON": "1"} if pure else {}
     version = _output("env", *(f"{key}={value}" for key, value in environment.items()), command, "--version")
     return Contender(name, version, (command, "server", "--config"), (command, "format"), environment)
+
+
+def this_checkout(name: str = BARNABAS, *, pure: bool = False) -> Contender:
+    """An editable install keeps the version that it had when it was installed, so git names the commit."""
+    installed = barnabas(name, pure=pure)
+    commit = subprocess.run(["git", "-C", ROOT, "describe", "--always", "--dirty"], capture_output=True, text=True)
+    if commit.returncode:
+        return installed
+    return replace(installed, version=installed.version.replace(installed.version.split()[1], commit.stdout.strip()))
 
 
 def barnabas_at(commit: str) -> Contender:
