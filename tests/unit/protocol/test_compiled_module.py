@@ -101,7 +101,7 @@ def test_no_call_keeps_memory_or_a_buffer():
     assert blocks_after(300) - before < 150
 
 
-@pytest.mark.parametrize(("value", "module"), [("", "_compiled"), ("0", "_compiled"), ("1", "twin")])
+@pytest.mark.parametrize(("value", "module"), [("", "_compiled"), ("0", "_compiled"), ("1", "pure_python")])
 def test_a_variable_chooses_the_twin(value, module):
     program = "from barnabas.protocol.records import loops; print(loops.decode.__module__)"
     said = subprocess.check_output([sys.executable, "-c", program], env=os.environ | {"BARNABAS_PURE_PYTHON": value})
