@@ -47,6 +47,8 @@ async def change_limits(world: Workload, number: int, name: str, rng: random.Ran
             kind, resource, setting = TOPIC, rng.choice(list(world.load.topics)), config.name
             if config.name != _ONLY_OF_TOPICS and rng.random() < 0.5:
                 kind, resource, setting = BROKER, "", config.synonyms[0][0]
+            if config.name == "flush.messages" and world.load.topic_configs.get(config.name) == "1":
+                continue  # the faults of this run cut the power of all replicas, because they rely on that setting
             outcome = (await admin.alter_configs(kind, {resource: {setting: value}}))[resource]
             world.note(name, f"{setting} of {resource or 'all brokers'} is to be {value!r}: {outcome or 'done'}")
             if outcome is None:
