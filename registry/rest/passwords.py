@@ -86,7 +86,7 @@ def _crypt(stored: str) -> Password:
     if not re.fullmatch(r"[./0-9A-Za-z]{13}", stored):
         raise ValueError("CRYPT: must be followed by 13 letters, digits, dots or slashes")
     try:
-        from passlib.hash import des_crypt  # noqa: PLC0415 - the extra `registry`
+        from passlib.handlers.des_crypt import des_crypt  # noqa: PLC0415 - the extra `registry`
     except ModuleNotFoundError:
         raise ValueError("CRYPT: needs another package: pip install passlib") from None
     salted = des_crypt.using(salt=stored[:2])
