@@ -86,10 +86,10 @@ def _crypt(stored: str) -> Password:
     if not re.fullmatch(r"[./0-9A-Za-z]{13}", stored):
         raise ValueError("CRYPT: must be followed by 13 letters, digits, dots or slashes")
     try:
-        from passlib.handlers.des_crypt import des_crypt  # noqa: PLC0415 - the extra `registry`
+        import passlib.hash  # noqa: PLC0415 - the extra `registry`
     except ModuleNotFoundError:
         raise ValueError("CRYPT: needs another package: pip install passlib") from None
-    salted = des_crypt.using(salt=stored[:2])
+    salted = passlib.hash.des_crypt.using(salt=stored[:2])  # pyright: ignore[reportAttributeAccessIssue]
     return Password(stored.encode(), lambda given: b"" if b"\0" in given else salted.hash(given[:8]).encode())
 
 
