@@ -46,7 +46,7 @@ class Found:
         *versions: int,
         state: TransactionState = TransactionState.EMPTY,
         has_topic: bool = True,
-        timeout_ms: int = 60_000,
+        timeout_ms: int = 900_000,  # all are written at once, and other tests may run before their cases
     ) -> None:
         """A transaction, if the state has one, is in partition 0 of a topic, which may not exist."""
         self._epoch: Final = epoch
