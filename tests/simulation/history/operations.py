@@ -1,7 +1,7 @@
 """What clients did and saw: what there is to check when a run is over.
 
 Values are unique: `producer:number`, and each producer sends to one partition, in the order of its numbers. What was
-promised of a record depends on its producer (`Promise`). What is wrong with it all is found by `records.py`
+promised of a record depends on its producer (`Promise`). The checks of this history are in `records.py`
 and `topics.py`; only what shows at once is raised here.
 """
 
