@@ -1,0 +1,47 @@
+"""How a broker's features reach the share coordinator. Kafka calls this the persister."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from barnabas.protocol.errors import WireError
+    from barnabas.replicated.share_state.values import ShareKey, ShareState, StateSummary, StateWrite
+
+
+class ShareStates(Protocol):
+    """The stored state of all share partitions, wherever their coordinators are.
+
+    No method waits or raises. `then` is called exactly once, perhaps before the method returns, and must not raise. It
+    gets the result once that is committed, or an error. Calls may overtake each other.
+
+    A call is repeated while its coordinator moves, loads or cannot be reached. If that lasts too long, the error is
+    COORDINATOR_NOT_AVAILABLE, and a change may or may not have been made. All other errors are final, and mean that
+    nothing was changed. Every call can get UNKNOWN_TOPIC_OR_PARTITION, and INVALID_REQUEST for a negative number.
+    """
+
+    def initialize(
+        self, key: ShareKey, state_epoch: int, start_offset: int, then: Callable[[WireError | None], None]
+    ) -> None:
+        """Create the state, or replace it with an empty one. FENCED_STATE_EPOCH if the stored epoch is higher."""
+        ...
+
+    def read(self, key: ShareKey, leader_epoch: int, then: Callable[[ShareState | WireError], None]) -> None:
+        """Read the state, and fence the leaders of earlier epochs.
+
+        FENCED_LEADER_EPOCH if a later leader has read it. INVALID_REQUEST if it was not initialised.
+        """
+        ...
+
+    def write(self, key: ShareKey, change: StateWrite, then: Callable[[WireError | None], None]) -> None:
+        """Change the state. The errors are those of `read`, and FENCED_STATE_EPOCH if it was initialised again."""
+        ...
+
+    def summarize(self, key: ShareKey, then: Callable[[StateSummary | WireError], None]) -> None:
+        """Read the start offset and the epochs. This fences nobody."""
+        ...
+
+    def delete(self, key: ShareKey, then: Callable[[WireError | None], None]) -> None:
+        """Delete the state, if there is one."""
+        ...
