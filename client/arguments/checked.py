@@ -22,10 +22,11 @@ _FOR_EACH_RECORD: Final = ("send", "send_soon")
 def checked_arguments(client: C, own: Mapping[str, Rule] = _NO_RULES) -> C:
     """For a client's class: its methods get their arguments in plain form, or raise ConfigurationError.
 
-    `own` has rules that the table lacks.
+    `own` has rules that the table lacks. A base class with public methods needs this decorator too.
     """
     for name, method in list(methods_to_check(client)):
-        setattr(client, name, _checked(method, own))
+        if name in vars(client):
+            setattr(client, name, _checked(method, own))
     return client
 
 
@@ -35,8 +36,9 @@ def checked_settings(init: Init, own: Mapping[str, Rule] = _NO_RULES) -> Init:
 
 
 def methods_to_check(client: type) -> Iterator[tuple[str, Callable[..., Any]]]:
-    """The constructor and the public methods, by name."""
-    for name, method in vars(client).items():
+    """The constructor and the public methods, by name, including inherited ones."""
+    members = {name: member for base in reversed(client.__mro__) for name, member in vars(base).items()}
+    for name, method in members.items():
         if isfunction(method) and (name == "__init__" or not name.startswith("_")) and name not in _FOR_EACH_RECORD:
             yield name, method
 

@@ -25,8 +25,8 @@ from barnabas.client.arguments import nouns
 from barnabas.client.arguments.rules import wrong
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
 from barnabas.client.blocking.outbox import Outbox, Parcel
-from barnabas.client.consumer.consumer import MAX_RECORDS
 from barnabas.client.consumer.consumer import Consumer as AsyncConsumer
+from barnabas.client.consumer.iteration import MAX_RECORDS
 from barnabas.client.errors import ClientClosed, ClientError
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.groups.member import Generation

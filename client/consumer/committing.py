@@ -1,0 +1,91 @@
+"""The consumer's methods that commit offsets, alone or in a producer's transaction."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING, Final
+
+from barnabas.client.arguments.checked import checked_arguments
+from barnabas.client.consumer.parts import ConsumerParts
+from barnabas.client.positions import K, OffsetAndMetadata, Place, V
+
+if TYPE_CHECKING:
+    from barnabas.client.groups.member import Generation
+
+_log: Final = logging.getLogger("barnabas.client")
+
+
+@checked_arguments
+class Committing(ConsumerParts[K, V]):
+    """A part of `Consumer`."""
+
+    _warns_of_auto_commit: bool
+
+    async def commit(self, offsets: Mapping[Place, int | OffsetAndMetadata] | None = None) -> None:
+        """Commit these offsets, by default those of all records that you have read, including the current one.
+
+        Each offset is that of the next record to read. Raises CommitFailed if this consumer has left the group or lost
+        the partition; BrokerError; TimedOut.
+        """
+
+        if offsets is None:
+            chosen = self.with_epochs(self.consumed(with_record_in_hand=True))
+        else:
+            chosen = {
+                place: at if isinstance(at, OffsetAndMetadata) else OffsetAndMetadata(at)
+                for place, at in offsets.items()
+            }
+        await self._group().commit(chosen)
+        self._reading.handed_out.settle()
+
+    def with_epochs(self, offsets: Mapping[Place, int]) -> dict[Place, OffsetAndMetadata]:
+        """Add leader epochs to offsets up to which this consumer has read.
+
+        A consumer that resumes from them can then detect log truncation (KIP-320).
+        """
+
+        epoch = self._fetching.epoch
+        return {place: OffsetAndMetadata(at, leader_epoch=epoch(place)) for place, at in offsets.items()}
+
+    async def rewind(self) -> None:
+        """Go back to the committed offsets in all partitions, for example after an aborted transaction. A partition
+        without a committed offset goes back to where this consumer began.
+        """
+        committed = await self._group().committed(self.assignment)
+        known = {place: (at.offset, at.leader_epoch) for place, at in committed.items()}
+        for place, (offset, epoch) in (self._fetching.starts | known).items():
+            if place in self.assignment:
+                self._seek(place, offset, epoch)
+        self._reading.handed_out.settle()
+
+    async def committed(self, places: Iterable[Place]) -> dict[Place, OffsetAndMetadata]:
+        """The group's committed offsets of these partitions. Partitions without one are left out."""
+        return await self._group().committed(places)
+
+    def consumed_in_transaction(self) -> dict[Place, int]:
+        """The offsets to commit in the transaction that writes the results of the records read since the last commit.
+
+        Raises CommitFailed if the consumer lost one of their partitions meanwhile, even if it has the partition again.
+        Then abort the transaction.
+        """
+        self._reading.handed_out.check(f"group {self._group().identity[0]}")
+        return self.consumed(with_record_in_hand=True)
+
+    def settle(self) -> None:
+        """Note that a transaction has committed all records that were read."""
+        if self._warns_of_auto_commit:
+            self._warns_of_auto_commit = False
+            _log.warning("this consumer also commits the records of aborted transactions: set enable_auto_commit=False")
+        self._reading.handed_out.settle()
+
+    @property
+    def group_metadata(self) -> tuple[str, Generation]:
+        """The group and this consumer's identity in it, which a transaction needs to commit offsets (KIP-447)."""
+        return self._group().identity
+
+    def consumed(self, *, with_record_in_hand: bool = True) -> dict[Place, int]:
+        """The offset of the next record to read in each partition. `with_record_in_hand` counts the current record as
+        read.
+        """
+        return self._reading.consumed(with_record_in_hand=with_record_in_hand)
