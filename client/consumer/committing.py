@@ -52,10 +52,10 @@ class Committing(ConsumerParts[K, V]):
         """Go back to the committed offsets in all partitions, for example after an aborted transaction. A partition
         without a committed offset goes back to where this consumer began.
         """
-        committed = await self._group().committed(self.assignment)
+        committed = await self._group().committed(self._fetching.assigned)
         known = {place: (at.offset, at.leader_epoch) for place, at in committed.items()}
         for place, (offset, epoch) in (self._fetching.starts | known).items():
-            if place in self.assignment:
+            if place in self._fetching.assigned:
                 self._seek(place, offset, epoch)
         self._reading.handed_out.settle()
 
