@@ -8,7 +8,7 @@ from enum import IntEnum
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.delta import MetadataDelta
-from barnabas.metadata.features import KRAFT_VERSION, METADATA_VERSION, NEW_CLUSTER_LEVELS, NOT_THERE_YET, SUPPORTED
+from barnabas.metadata.features import KRAFT_VERSION, METADATA_VERSION, NEW_CLUSTER_LEVELS, SUPPORTED
 from barnabas.metadata.records import ConfigRecord, FeatureLevelRecord, FeatureRange, MetadataRecord, ResourceType
 from barnabas.metadata.topic_configs import MIN_INSYNC_REPLICAS, effective_config
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -50,24 +50,11 @@ def handle_update_features(
     """v0 has `allow_downgrade`.
 
     Since v1 there are upgrade types and validate_only. Since v2 there is one error for the whole request.
-
-    `kafka-features upgrade --release-version 4.4` names every feature of that release. Features that Barnabas does not
-    have yet are left out, and the answer names them.
     """
     records: list[MetadataRecord] = []
     response = UpdateFeaturesResponse()
-    of_release = any(update.feature == METADATA_VERSION for update in request.feature_updates)
     for update in request.feature_updates:
         kind = UpgradeType.UNSAFE_DOWNGRADE if update.allow_downgrade else update.upgrade_type
-        if of_release and kind == UpgradeType.UPGRADE and update.feature in NOT_THERE_YET:
-            reason = f"{update.feature} is left out, because Barnabas does not have it yet."
-            response.results.append(
-                UpdateFeaturesResponse.UpdatableFeatureResult(
-                    feature=update.feature, error_code=ErrorCode.INVALID_UPDATE_VERSION, error_message=reason
-                )
-            )
-            response.error_message = " ".join(filter(None, (response.error_message, reason)))
-            continue
         records += _update(state, update.feature, update.max_version_level, kind)
         response.results.append(
             UpdateFeaturesResponse.UpdatableFeatureResult(feature=update.feature, error_message=None)

@@ -20,6 +20,10 @@ GROUP_VERSION = "group.version"
 """1: the new consumer group protocol (KIP-848)."""
 TRANSACTION_VERSION = "transaction.version"
 """0, 1: the first protocol; 2: a new epoch with every transaction (KIP-890)."""
+SHARE_VERSION = "share.version"
+"""1: share groups (KIP-932); 2: their dead-letter topics (KIP-1191)."""
+STREAMS_VERSION = "streams.version"
+"""1: streams groups (KIP-1071)."""
 
 FIRST_METADATA_VERSION = 30
 """The level of Apache Kafka 4.3. Earlier releases format clusters at this level."""
@@ -36,18 +40,19 @@ SUPPORTED: Mapping[str, FeatureRange] = {
         FeatureRange(name=ELIGIBLE_LEADER_REPLICAS_VERSION, min_supported=0, max_supported=1),
         FeatureRange(name=GROUP_VERSION, min_supported=0, max_supported=1),
         FeatureRange(name=TRANSACTION_VERSION, min_supported=0, max_supported=2),
+        FeatureRange(name=SHARE_VERSION, min_supported=0, max_supported=2),
+        FeatureRange(name=STREAMS_VERSION, min_supported=0, max_supported=1),
     )
 }
 """The features that this release supports, by name."""
-
-NOT_THERE_YET = frozenset({"share.version", "streams.version"})
-"""Features of Apache Kafka 4.4 that this release does not have."""
 
 NEW_CLUSTER_LEVELS: Mapping[str, int] = {
     METADATA_VERSION: LATEST_METADATA_VERSION,
     ELIGIBLE_LEADER_REPLICAS_VERSION: 1,
     GROUP_VERSION: 1,
     TRANSACTION_VERSION: 2,
+    SHARE_VERSION: 2,
+    STREAMS_VERSION: 1,
 }
 """The levels that a new cluster starts with. The level of kraft.version is in the log's own control records."""
 
@@ -78,6 +83,21 @@ class FeaturesImage(msgspec.Struct, frozen=True):
     def elr_enabled(self) -> bool:
         """Whether eligible leader replicas are kept (KIP-966)."""
         return self.level(ELIGIBLE_LEADER_REPLICAS_VERSION) >= 1
+
+    @property
+    def has_share_groups(self) -> bool:
+        """Whether share groups may be used, and so whether their records may be written."""
+        return self.level(SHARE_VERSION) >= 1
+
+    @property
+    def has_dead_letter_topics(self) -> bool:
+        """Whether share groups may write to dead-letter topics."""
+        return self.level(SHARE_VERSION) >= 2
+
+    @property
+    def has_streams_groups(self) -> bool:
+        """Whether streams groups may be used, and so whether their records may be written."""
+        return self.level(STREAMS_VERSION) >= 1
 
     def records(self) -> Iterator[MetadataRecord]:
         """The levels as records. `metadata.version` comes first, because it says whether the rest can be read."""

@@ -1,8 +1,7 @@
 """The configuration of groups (GROUP resources): names, types, legal values, and which settings of brokers they follow.
 
 The definitions are in `schema/group_configs.json`. If a group does not set a value, the broker's setting named as its
-`synonym` applies. Other settings of brokers limit the values. Settings of share and streams groups can be stored, as in
-Kafka, but have no effect here yet.
+`synonym` applies. Other settings of brokers limit the values.
 """
 
 from __future__ import annotations
@@ -12,12 +11,15 @@ import re
 from collections.abc import Callable, Mapping
 from functools import cache
 from pathlib import Path
+from typing import Final
 
 import msgspec
 
 from barnabas.metadata.setting_values import Value
 from barnabas.metadata.topic_configs import TopicConfig
 from barnabas.protocol.errors import ErrorCode, WireError
+
+_DEAD_LETTER_TOPIC: Final = "errors.deadletterqueue.topic.name"
 
 
 class GroupConfig(msgspec.Struct, frozen=True):
@@ -63,6 +65,8 @@ def validate_group_configs(values: Mapping[str, str], setting: Callable[[str], i
     parsed = {name: known[name].parse(text) for name, text in values.items()}
     for name, value in parsed.items():
         _check_bounds(known[name], value, setting)
+    if str(parsed.get(_DEAD_LETTER_TOPIC, "")).startswith("__"):
+        raise WireError(ErrorCode.INVALID_CONFIG, f"{_DEAD_LETTER_TOPIC}: DLQ topic name must not start with '__'")
     for config in known.values():
         if config.above is not None and {config.name, config.above} & parsed.keys():
             _check_above(config, known[config.above], parsed, setting)

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from barnabas.client import Admin
 
 _METADATA_VERSION: Final = "metadata.version"
+_OF_A_RELEASE: Final = (_METADATA_VERSION, "share.version", "streams.version")
 
 app = noun("Show and change the cluster's features and their levels.")
 
@@ -70,25 +71,25 @@ def upgrade(
     *,
     access: Access,
 ) -> None:
-    """Raise metadata.version to the newest level, once all nodes run the newer release.
+    """Turn on what the newer release brings, once all nodes run it.
 
-    It cannot be lowered again.
+    This raises metadata.version, share.version and streams.version to their newest levels. This cannot be undone.
     """
 
     async def raise_it(admin: Admin) -> dict[str, int]:
         brokers = [each.node.id for each in (await admin.describe_cluster()).brokers if not each.fenced]
-        found = [(await admin.describe_features(broker=broker)).get(_METADATA_VERSION) for broker in brokers]
+        found = [await admin.describe_features(broker=broker) for broker in brokers]
         # If some brokers have an older release, the cluster refuses the newer brokers' level, and says why.
-        highest = max((each.highest for each in found if each is not None), default=None)
-        if highest is None:
+        offered = {name: [each[name].highest for each in found if name in each] for name in _OF_A_RELEASE}
+        levels = {name: max(highest) for name, highest in offered.items() if highest}
+        if _METADATA_VERSION not in levels:
             raise CommandError("this cluster has no metadata.version: its brokers are older than Apache Kafka 3.3")
-        levels = {_METADATA_VERSION: highest}
         await admin.update_features(levels, downgrade=False, validate_only=validate_only)
         return levels
 
     confirm(
         access,
-        "Raise metadata.version",
+        "Raise metadata.version and the features that come with it",
         "This cannot be undone, and older nodes can no longer join.",
         yes=yes or validate_only,
     )

@@ -218,6 +218,8 @@ def test_a_new_cluster_starts_with_its_levels_once(cluster: ControllerHarness) -
         "eligible.leader.replicas.version": 1,
         "group.version": 1,
         "transaction.version": 2,
+        "share.version": 2,
+        "streams.version": 1,
         "kraft.version": 1,
     }
     before = len(cluster.log.records)
@@ -235,7 +237,8 @@ def test_a_new_cluster_starts_with_its_levels_once(cluster: ControllerHarness) -
         ("metadata.version", 30, 9, "does not support the given upgrade type"),
         ("metadata.version", -1, 1, "cannot be less than 0"),
         ("eligible.leader.replicas.version", 0, 1, "Can't downgrade the version of this feature without"),
-        ("share.version", 1, 1, "does not support this feature"),
+        ("share.version", 3, 1, "only supports versions 0-2"),
+        ("no.such.feature", 1, 1, "does not support this feature"),
         ("no.such.feature", 0, 1, "There is no such feature"),
     ],
 )
@@ -271,23 +274,27 @@ def test_an_older_cluster_is_raised_to_the_newest_level(cluster: ControllerHarne
         handle_update_features(state, request, CONTEXT)
 
 
-def test_a_release_may_have_features_that_are_not_there_yet(cluster: ControllerHarness) -> None:
-    """`kafka-features upgrade --release-version 4.4` sends these."""
-    levels = {"metadata.version": 33, "transaction.version": 2, "group.version": 1}
-    levels |= {"eligible.leader.replicas.version": 1, "share.version": 2, "streams.version": 1}
-    before = cluster.image.features
-    response = cluster.request(
-        UpdateFeaturesRequest(
-            feature_updates=[
-                UpdateFeaturesRequest.FeatureUpdateKey(feature=name, max_version_level=level)
-                for name, level in levels.items()
-            ]
-        )
+@pytest.mark.parametrize(("name", "level"), [("share.version", 2), ("streams.version", 1)])
+def test_new_kinds_of_groups_wait_until_every_node_knows_them(
+    cluster: ControllerHarness, name: str, level: int
+) -> None:
+    state = cluster.controller.state
+    delta = MetadataDelta(state.image)
+    delta.replay(FeatureLevelRecord(name=name, feature_level=0))
+    state.image = delta.apply(state.image.offset, state.image.epoch)
+    update = UpdateFeaturesRequest.FeatureUpdateKey(feature=name, max_version_level=level)
+    request = UpdateFeaturesRequest(feature_updates=[update])
+    assert handle_update_features(state, request, CONTEXT).records == [
+        FeatureLevelRecord(name=name, feature_level=level)
+    ]
+    broker = state.image.cluster.brokers[1]
+    older = {each: levels for each, levels in broker.features.items() if each != name}
+    brokers = state.image.cluster.brokers.set(1, msgspec.structs.replace(broker, features=older))
+    state.image = dataclasses.replace(
+        state.image, cluster=msgspec.structs.replace(state.image.cluster, brokers=brokers)
     )
-    assert response.error_code == ErrorCode.NONE
-    assert "share.version is left out" in response.error_message
-    assert [each.feature for each in response.results if each.error_code] == ["share.version", "streams.version"]
-    assert cluster.image.features == before
+    with pytest.raises(WireError, match="Broker 1 does not support this feature"):
+        handle_update_features(state, request, CONTEXT)
 
 
 def test_a_controllers_own_registration_may_be_of_the_release_before(cluster: ControllerHarness) -> None:
@@ -323,7 +330,7 @@ def test_no_producer_id_is_given_out_twice(cluster: ControllerHarness) -> None:
     cluster.fail_over()
     assert allocate(1) == (2000, 1000)
     with pytest.raises(WireError) as raised:
-        cluster.request(AllocateProducerIdsRequest(broker_id=1, broker_epoch=7))
+        cluster.request(AllocateProducerIdsRequest(broker_id=1, broker_epoch=cluster.epoch(1) + 1))
     assert raised.value.code == ErrorCode.STALE_BROKER_EPOCH
 
 
@@ -354,5 +361,7 @@ def test_a_new_cluster_starts_with_what_it_was_formatted_with() -> None:
         FeatureLevelRecord(name="eligible.leader.replicas.version", feature_level=1),
         FeatureLevelRecord(name="group.version", feature_level=1),
         FeatureLevelRecord(name="transaction.version", feature_level=2),
+        FeatureLevelRecord(name="share.version", feature_level=2),
+        FeatureLevelRecord(name="streams.version", feature_level=1),
         ConfigRecord(resource_type=ResourceType.BROKER, resource_name="", name="min.insync.replicas", value="2"),
     ]

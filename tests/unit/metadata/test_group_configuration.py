@@ -48,6 +48,7 @@ def test_every_default_is_legal(name: str) -> None:
         ({"consumer_assignment_interval_ms": "15001"}, "must be less than or equal to group.consumer.max.assignment"),
         ({"share_isolation_level": "none"}, "String must be one of: read_committed, read_uncommitted"),
         ({"share_auto_offset_reset": "by_duration:P"}, "must be either 'earliest', 'latest' or"),
+        ({"errors_deadletterqueue_topic_name": "__consumer_offsets"}, "must not start with '__'"),
         ({"streams_num_standby_replicas": "3"}, "must be less than or equal to group.streams.max.standby.replicas"),
     ],
 )
