@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from typing import Any, Final, Generic, TypeVar, cast
 
+from barnabas.client.callbacks import is_async, result_of
 from barnabas.client.errors import UnreadableRecords
 from barnabas.client.positions import ConsumerRecord, Cursor, K, V
 from barnabas.client.serializer import LookUpFirst
@@ -31,15 +32,39 @@ class RecordDeserializer(ABC, Generic[T]):
         """The key or value with these bytes. Raises LookUpFirst."""
 
 
-AnyDeserializer = Callable[[bytes | None], T] | RecordDeserializer[T]
+AnyDeserializer = Callable[[bytes | None], Awaitable[T]] | Callable[[bytes | None], T] | RecordDeserializer[T]
+
+
+class _Awaited(RecordDeserializer[Any]):
+    """An async function. Each record needs a lookup, which calls it."""
+
+    def __init__(self, function: Any) -> None:
+        self._function: Final = function
+        self._record: ConsumerRecord | None = None
+        self._result: Any = None
+        self._error: Exception | None = None
+
+    def decode(self, data: bytes | None, record: ConsumerRecord, *, is_key: bool) -> Any:
+        if record is not self._record:
+            raise LookUpFirst(partial(self._call, data, record))
+        if self._error is not None:
+            raise self._error
+        return self._result
+
+    async def _call(self, data: bytes | None, record: ConsumerRecord) -> None:
+        try:
+            self._result, self._error = await result_of(self._function(data)), None
+        except Exception as error:  # noqa: BLE001 - `decode` raises it
+            self._error = error
+        self._record = record
 
 
 class Deserializer(Generic[K, V]):
     """A deserializer for keys and one for values. Without one, keys or values stay as they are."""
 
     def __init__(self, of_key: AnyDeserializer[K] | None, of_value: AnyDeserializer[V] | None) -> None:
-        self._of_key: Final = of_key
-        self._of_value: Final = of_value
+        self._of_key: Final = _Awaited(of_key) if is_async(of_key) else of_key
+        self._of_value: Final = _Awaited(of_value) if is_async(of_value) else of_value
 
     def apply(self, batch: Iterator[ConsumerRecord], cursor: Cursor) -> Iterator[ConsumerRecord[K, V]]:
         """The records, each converted when it is taken. UndecodableRecord if a deserializer fails.

@@ -6,6 +6,10 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
 from typing import Any, Final, Generic, TypeVar
 
+import trio
+
+from barnabas.client.callbacks import is_async, result_of
+from barnabas.client.either_loop import on_trio
 from barnabas.protocol.types import Buffer
 
 T = TypeVar("T")
@@ -47,7 +51,7 @@ class Serializers:
     async def apply_after(self, missing: LookUpFirst, topic: str, key: Any, value: Any) -> tuple[Any, Any]:
         """Look up what is missing, and then apply."""
         while True:
-            await missing.look_up()
+            await on_trio(missing.look_up)
             try:
                 return self.apply(topic, key, value)
             except LookUpFirst as more:
@@ -61,17 +65,39 @@ class _ByTopic(Serializers):
         return _encode(self._of_key, topic, key, is_key=True), _encode(self._of_value, topic, value, is_key=False)
 
 
+class _Awaited(Serializers):
+    """With at least one async function. `apply` cannot do anything, so `apply_after` does it all."""
+
+    def apply(self, topic: str, key: Any, value: Any) -> tuple[Any, Any]:
+        raise LookUpFirst(trio.lowlevel.checkpoint)
+
+    async def apply_after(self, missing: LookUpFirst, topic: str, key: Any, value: Any) -> tuple[Any, Any]:
+        key = await _encode_and_wait(self._of_key, topic, key, is_key=True)
+        return key, await _encode_and_wait(self._of_value, topic, value, is_key=False)
+
+
+async def _encode_and_wait(serializer: Any, topic: str, value: Any, *, is_key: bool) -> Any:
+    while True:
+        try:
+            return await result_of(_encode(serializer, topic, value, is_key=is_key))
+        except LookUpFirst as missing:
+            look_up = missing.look_up
+        await on_trio(look_up)
+
+
 def _encode(serializer: Any, topic: str, value: Any, *, is_key: bool) -> Any:
     if isinstance(serializer, TopicSerializer):
         return serializer.encode(value, topic, is_key=is_key)
     return value if serializer is None or (is_key and value is None) else serializer(value)
 
 
-AnySerializer = Callable[[T], Buffer | None] | TopicSerializer[T]
+AnySerializer = Callable[[T], Buffer | Awaitable[Buffer | None] | None] | TopicSerializer[T]
 
 
 def serializers(of_key: AnySerializer[Any] | None, of_value: AnySerializer[Any] | None) -> Serializers | None:
     """None if there is nothing to do."""
+    if is_async(of_key) or is_async(of_value):
+        return _Awaited(of_key, of_value)  # type: ignore[arg-type]  # it knows both kinds
     if isinstance(of_key, TopicSerializer) or isinstance(of_value, TopicSerializer):
         return _ByTopic(of_key, of_value)  # type: ignore[arg-type]  # it knows both kinds
     return None if of_key is None and of_value is None else Serializers(of_key, of_value)

@@ -9,10 +9,10 @@ import trio
 from barnabas.client.errors import ConfigurationError
 
 
-def check_trio(instead: str = "the clients in barnabas.client.blocking") -> None:
+def check_trio() -> None:
     """Raise ConfigurationError unless trio runs the caller."""
     if not trio.lowlevel.in_trio_task():
-        raise ConfigurationError(f"this client needs trio: under asyncio, call {instead} with asyncio.to_thread")
+        raise ConfigurationError("this client is for trio: under asyncio, import it from barnabas.client.aio")
 
 
 class TrioClient:

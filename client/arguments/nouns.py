@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any, Final
 from barnabas.client import config_kinds
 from barnabas.client.arguments.rules import (
     Rule,
+    function,
     instance_of,
     is_collection,
     mapping,
     optional,
-    plain_function,
     several,
     text,
     whole,
@@ -139,7 +139,7 @@ def codec(value: Any, name: str) -> Any:
     kind = RecordDeserializer if name.endswith("deserializer") else TopicSerializer
     if isinstance(value, type) and issubclass(value, kind):
         raise ConfigurationError(f"{name} is the class {value.__name__}: create one, as in {value.__name__}(registry)")
-    return value if isinstance(value, kind) else plain_function(value, name)
+    return value if isinstance(value, kind) else function(value, name)
 
 
 def config_kind(value: Any, name: str) -> int:

@@ -15,6 +15,7 @@ from urllib.parse import quote_plus, urlencode
 import trio
 
 from barnabas.client.authentication.token_endpoint import Timeouts, check_address, fetch
+from barnabas.client.callbacks import result_of
 from barnabas.client.errors import AuthenticationFailed
 
 if TYPE_CHECKING:
@@ -59,8 +60,8 @@ def own_tokens(function: TokenFunction) -> TokenSource:
         if inspect.iscoroutinefunction(function):
             found: Any = function()
         else:
-            found = await trio.to_thread.run_sync(function, abandon_on_cancel=True)
-        return str(await found if inspect.isawaitable(found) else found)
+            (found,) = await trio.to_thread.run_sync(lambda: [function()], abandon_on_cancel=True)  # may be a coroutine
+        return str(await result_of(found))
 
     async def token_or_reason() -> str:
         try:

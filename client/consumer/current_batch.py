@@ -251,6 +251,14 @@ class BatchInHand(Generic[K, V]):
         if self._position is not None and self._position.place == (topic, partition):
             self.batch = iter(())
 
+    def unheard(self) -> dict[Place, int]:
+        """The start of the current list in each partition that is still read, for a user who never got the list."""
+        return {each.place: start for each, (_, start) in self._handed.items() if self._fetching.reads(each)}
+
+    def fail_once(self, error: ClientError) -> None:
+        """Raise this error when the user asks for more."""
+        self._failure_to_come = error
+
     # -- calls that wake the user ------------------------------------------------------------------------------------
 
     def something_arrived(self) -> None:

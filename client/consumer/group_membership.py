@@ -15,12 +15,12 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterable, Mapping
-from inspect import isawaitable
 from typing import Final, Literal, Protocol
 
 import msgspec
 import trio
 
+from barnabas.client.callbacks import result_of
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.fetcher import Fetching, OffsetReset, Position
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
@@ -67,8 +67,8 @@ def _no_start(place: Place) -> BrokerError:
 
 
 async def _call(callback: RebalanceCallback | None, places: frozenset[Place]) -> None:
-    if callback is not None and places and isawaitable(result := callback(places)):
-        await result
+    if callback is not None and places:
+        await result_of(callback(places))
 
 
 class GroupConfig(msgspec.Struct, frozen=True):

@@ -22,6 +22,7 @@ from barnabas.client.partitioner import StickyPartitioner, partition_for_key
 from barnabas.client.positions import OffsetAndMetadata
 from barnabas.client.producer.accumulator import Batcher, BatcherConfig
 from barnabas.client.producer.producer_batch import record_size
+from barnabas.client.producer.receipts import Event
 from barnabas.client.producer.receipts import Receipt as Receipt
 from barnabas.client.producer.receipts import RecordMetadata as RecordMetadata
 from barnabas.client.producer.record_arguments import Headers, as_bytes, destination, header_list, timestamp_ms
@@ -63,6 +64,8 @@ class Producer(TrioClient, Generic[K, V]):
     delivery timeout. After an exception it waits five seconds, and after Ctrl-C or a cancellation not at all. Receipts,
     and the logger `barnabas.client`, report the records that failed.
     """
+
+    _new_event: Callable[[], Event] = trio.Event
 
     @settings_of("Producer")
     def __init__(
@@ -191,7 +194,7 @@ class Producer(TrioClient, Generic[K, V]):
         if not self._open:
             raise ClientClosed(_NOT_OPEN)
         if self._sender.woken:
-            await trio.lowlevel.checkpoint()  # let the sender run: it has had work since a batch was started
+            await self._let_sender_run()  # it has had work since a batch was started
         if topic.__class__ is not str or (partition is not None and partition.__class__ is not int):
             topic, partition = destination(topic, partition)
         key_bytes: Any = key
@@ -228,9 +231,13 @@ class Producer(TrioClient, Generic[K, V]):
         stamp = time.time_ns() // 1_000_000 if timestamp is None else timestamp_ms(timestamp)
         batch, index, new = self._batcher.append(topic, number, stamp, key_bytes, value_bytes, pairs, size, now)
         if new:
-            self._sender.ended[batch] = trio.Event()
+            self._sender.ended[batch] = self._new_event()
             self._sender.wake()
         return Receipt(batch, index, stamp, self._sender.ended[batch])
+
+    async def _let_sender_run(self) -> None:
+        """Under asyncio, `send` and `send_soon` run in the caller's task. They reach trio only through methods."""
+        await trio.lowlevel.checkpoint()
 
     async def _ask_for(self, topic: str, partition: int | None) -> TopicView:
         """The topic's metadata. It must have this partition."""

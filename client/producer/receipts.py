@@ -4,16 +4,23 @@ from __future__ import annotations
 
 import logging
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, Protocol
 from weakref import WeakKeyDictionary, finalize
-
-import trio
 
 from barnabas.client.errors import ClientError
 from barnabas.client.producer.producer_batch import Batch, InPieces, Written
 
+
+class Event(Protocol):
+    """`trio.Event`, or its like that asyncio can wait for too."""
+
+    def is_set(self) -> bool: ...
+    def set(self) -> None: ...
+    async def wait(self) -> None: ...
+
+
 _log: Final = logging.getLogger("barnabas.client")
-_warnings: Final[WeakKeyDictionary[trio.Event, finalize[..., trio.Event]]] = WeakKeyDictionary()
+_warnings: Final[WeakKeyDictionary[Event, finalize[..., Event]]] = WeakKeyDictionary()
 """The pending warning for each failed batch, by the event that its receipts share."""
 
 
@@ -35,7 +42,7 @@ class Receipt:
 
     __slots__ = ("_batch", "_ended", "_index", "_timestamp")
 
-    def __init__(self, batch: Batch, index: int, timestamp: int, ended: trio.Event) -> None:
+    def __init__(self, batch: Batch, index: int, timestamp: int, ended: Event) -> None:
         self._batch: Final = batch
         self._index: Final = index
         self._timestamp: Final = timestamp
@@ -76,7 +83,7 @@ class UnnoticedLosses:
     def __init__(self) -> None:
         self._warned: Final[set[tuple[str, int]]] = set()
 
-    def note(self, batch: Batch, ended: trio.Event) -> None:
+    def note(self, batch: Batch, ended: Event) -> None:
         """This batch has ended. `ended` lives as long as one of its receipts."""
         place = (batch.topic, batch.partition)
         if (error := _first_error(batch)) is None:

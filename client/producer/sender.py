@@ -13,7 +13,7 @@ from barnabas.client.metadata import ClusterView, Node, nodes_of
 from barnabas.client.network.connection import CannotConnect, ConnectionLost
 from barnabas.client.offsets import Place
 from barnabas.client.producer.accumulator import Answer, Batch, Batcher, Verdict
-from barnabas.client.producer.receipts import UnnoticedLosses
+from barnabas.client.producer.receipts import Event, UnnoticedLosses
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
@@ -27,7 +27,7 @@ class Sender:
     """See the module's text. `ended` has an event for each batch that is under way. `room` is set when one ends."""
 
     def __init__(self, cluster: Cluster, batcher: Batcher, acks: int, transactions: Transactions | None) -> None:
-        self.ended: Final[dict[Batch, trio.Event]] = {}
+        self.ended: Final[dict[Batch, Event]] = {}
         self.room = trio.Event()
         self._cluster: Final = cluster
         self._batcher: Final = batcher

@@ -11,11 +11,11 @@ from urllib.parse import quote, unquote, urlencode, urlsplit
 
 import trio
 
+from barnabas.client.either_loop import on_trio, under_asyncio
 from barnabas.client.errors import AuthenticationFailed, ConfigurationError, NoRegistryAvailable, SchemaRegistryError
 from barnabas.client.retries import retry_pause
 from barnabas.client.security import security_of
 from barnabas.client.tls.settings import TlsSettings
-from barnabas.client.wrong_loop import check_trio
 from barnabas.net.addresses import host_port_text
 from barnabas.net.http.client import exchange
 from barnabas.net.http.conversation import Request
@@ -76,7 +76,8 @@ class Asking:
         self, read: Callable[[Any], T], method: str, *path: str | int, body: Any = None, **query: str | bool
     ) -> T:
         """Retry until there is a response. Returns the result of `read` on its JSON."""
-        check_trio("the methods of its `blocking` attribute")
+        if under_asyncio():
+            return await on_trio(lambda: self.ask(read, method, *path, body=body, **query))
         target = "/".join(quote(str(part), safe="") for part in path if part != "")
         if given := {name: "true" if value is True else value for name, value in query.items() if value}:
             target += f"?{urlencode(given)}"

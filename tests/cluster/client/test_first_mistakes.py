@@ -7,9 +7,10 @@ from datetime import UTC, datetime, timedelta
 from inspect import Parameter, signature
 
 import pytest
+import trio
 
 from barnabas import client
-from barnabas.client import Acl, AclOperation, AclResource, ConfigurationError, NewTopic
+from barnabas.client import Acl, AclOperation, AclResource, ConfigurationError, NewTopic, aio
 from barnabas.client.admin import TOPIC, QuotaEntity
 from barnabas.client.arguments import nouns
 from barnabas.client.arguments.checked import methods_to_check
@@ -111,10 +112,6 @@ async def test_a_wrong_record_is_named_by_both_producers(bootstrap, record, word
             await producer.send(**record)
 
 
-async def async_function(_):
-    return b""
-
-
 @pytest.mark.parametrize(
     ("mistake", "words"),
     [
@@ -122,7 +119,7 @@ async def async_function(_):
         (lambda: Producer(None), "bootstrap must be"),
         (lambda: client.Producer("a:1", linger="5"), "linger must be a number of seconds"),
         (lambda: client.Producer("a:1", value_serializer="utf-8"), "value_serializer must be a function"),
-        (lambda: Producer("a:1", value_serializer=async_function), "not an async one"),
+        (lambda: Producer("a:1", value_serializer="json"), "must be a function"),
         (lambda: client.Consumer("a:1", enable_auto_commit="false"), "True or False"),
         (lambda: client.Consumer("a:1", group="g", topics="^orders.*"), "re.compile"),
         (lambda: client.Consumer("a:1").seek("t", 0, -1), "offset must be at least 0"),
@@ -134,8 +131,9 @@ async def async_function(_):
         (lambda: client.Producer("a:1").__enter__(), "async with"),
         (lambda: iter(client.Consumer("a:1")), "async for"),
         (lambda: asyncio.run(Producer("a:1").__aenter__()), "plain `with`"),
-        (lambda: asyncio.run(client.Admin("a:1").__aenter__()), "under asyncio"),
-        (lambda: asyncio.run(SchemaRegistry(["http://127.0.0.1:1"]).subjects()), "under asyncio"),
+        (lambda: asyncio.run(client.Admin("a:1").__aenter__()), "under asyncio, import it from barnabas.client.aio"),
+        (lambda: trio.run(aio.Admin("a:1").__aenter__), "under trio, import it from barnabas.client$"),
+        (lambda: aio.Admin("a:1").__enter__(), "async with"),
         (lambda: pickle.dumps(Producer("a:1")), "another process"),
     ],
 )

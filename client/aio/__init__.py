@@ -1,0 +1,12 @@
+"""The clients for asyncio: `from barnabas.client.aio import Admin, Consumer, Producer`.
+
+Each is its trio client, which runs in asyncio's thread as a guest. It adds no rules.
+"""
+
+from barnabas.client.aio.clients import Admin, Cluster, Consumer, Producer
+from barnabas.client.groups.committed import OffsetAndMetadata as OffsetAndMetadata
+from barnabas.client.positions import ConsumerRecord as ConsumerRecord
+from barnabas.client.producer.receipts import Receipt as Receipt
+from barnabas.client.producer.receipts import RecordMetadata as RecordMetadata
+
+__all__ = ["Admin", "Cluster", "Consumer", "Producer"]

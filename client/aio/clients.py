@@ -1,0 +1,73 @@
+"""The clients for asyncio. Names, arguments, results and errors are those of `barnabas.client`."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any, ClassVar
+
+from barnabas.client.admin.admin import Admin as TrioAdmin
+from barnabas.client.aio.asyncio_client import AsyncioClient
+from barnabas.client.cluster import Cluster as TrioCluster
+from barnabas.client.consumer.consumer import Consumer as TrioConsumer
+from barnabas.client.deserializer import UndecodableRecord
+from barnabas.client.errors import ClientError, ConfigurationError
+from barnabas.client.guest.waiting import Latch, in_trio
+from barnabas.client.positions import ConsumerRecord, K, V
+from barnabas.client.producer import producer
+
+
+class Cluster(AsyncioClient, TrioCluster):
+    """Connections that several asyncio clients share. Takes the arguments of `barnabas.client.Cluster`."""
+
+
+class Admin(AsyncioClient, TrioAdmin):
+    """`barnabas.client.Admin` for asyncio."""
+
+
+class Producer(AsyncioClient, producer.Producer[producer.K, producer.V], in_callers_task=("send", "send_soon")):
+    """`barnabas.client.Producer` for asyncio."""
+
+    _new_event = Latch
+
+    async def _let_sender_run(self) -> None:
+        if in_trio():
+            await super()._let_sender_run()
+        else:
+            if self._block is not None:
+                self._check_loop(self._block)
+            await asyncio.sleep(0)
+
+    async def _abort_unheard(self, outcome: object) -> None:
+        if outcome is None:
+            await self.abort_transaction()
+
+    _take_back: ClassVar = {"begin_transaction": _abort_unheard}
+
+
+class Consumer(AsyncioClient, TrioConsumer[K, V]):
+    """`barnabas.client.Consumer` for asyncio."""
+
+    async def __anext__(self) -> ConsumerRecord[K, V]:
+        """The next record. Other tasks run only when a new batch is needed."""
+        while True:
+            record = next(self._reading.batch, None)
+            if record is not None:
+                return record
+            if in_trio():
+                await self._reading.next_batch()
+            else:
+                await self._call(self._reading.next_batch, Consumer._return_unheard)
+
+    async def _return_unheard(self, outcome: Any) -> None:
+        """The next call returns the same records, or raises the same error."""
+        if isinstance(outcome, ConfigurationError | TypeError | StopAsyncIteration):
+            return
+        starts = self._reading.unheard()
+        if isinstance(outcome, UndecodableRecord):
+            starts.setdefault((outcome.record.topic, outcome.record.partition), outcome.record.offset)
+        elif isinstance(outcome, ClientError):
+            self._reading.fail_once(outcome)
+        for place in starts.keys() & self.assignment:
+            self._seek(place, starts[place])
+
+    _take_back: ClassVar = dict.fromkeys(("next_batch", "read"), _return_unheard)
