@@ -22,7 +22,8 @@
 #include <stdint.h>
 #include <string.h>
 
-enum { NO_TIMESTAMP = -1, MOST_OFFENDERS = 100, LONGEST_VARINT = 10 };
+enum { NO_TIMESTAMP = -1, MOST_OFFENDERS = 100, LONGEST_VARINT = 10, KNOWN_NAMES = 16 };
+enum { RECORD_OVERHEAD = 21, HEADER_OVERHEAD = 10 };
 
 static bool damaged(const char *why) {
     PyErr_SetString(PyExc_ValueError, why);
@@ -190,17 +191,35 @@ static PyObject *bytes_of(const Reader *reader, Field field) {
     return PyBytes_FromStringAndSize(address(reader, field.start), (Py_ssize_t)field.length);
 }
 
-/* Takes a copy of the reader, to go back to the headers. */
-static PyObject *headers_of(Reader reader, const Record *record) {
+/* The name that each of a record's first headers had last time. Most records repeat them, and so share the strings. */
+typedef struct {
+    Field field[KNOWN_NAMES];
+    PyObject *text[KNOWN_NAMES];
+} Names;
+
+static PyObject *name_of(const Reader *reader, Field name, Names *known, int64_t index) {
+    const char *bytes = address(reader, name.start);
+    if (index >= KNOWN_NAMES) return PyUnicode_DecodeUTF8(bytes, (Py_ssize_t)name.length, "replace");
+    if (!known->text[index] || known->field[index].length != name.length ||
+        memcmp(address(reader, known->field[index].start), bytes, (size_t)name.length)) {
+        Py_XDECREF(known->text[index]);
+        known->text[index] = PyUnicode_DecodeUTF8(bytes, (Py_ssize_t)name.length, "replace");
+        known->field[index] = name;
+    }
+    return Py_XNewRef(known->text[index]);
+}
+
+/* Takes a copy of the reader, to go back to the headers. read_record has found that all of them are there. */
+static PyObject *headers_of(Reader reader, const Record *record, Names *known) {
     PyObject *headers = PyList_New(0);
     reader.at = (Py_ssize_t)record->headers_start;
     for (int64_t i = 0; headers && i < record->header_count; i++) {
         Field name, value;
-        PyObject *text = NULL, *content = NULL;
-        if (!read_header(&reader, record->end, &name, &value) ||
-            !(text = PyUnicode_DecodeUTF8(address(&reader, name.start), (Py_ssize_t)name.length, "replace")) ||
-            !(content = bytes_of(&reader, value)) || !append(headers, PyTuple_Pack(2, text, content)))
-            Py_CLEAR(headers);
+        PyObject *text = NULL, *content = NULL, *pair = NULL;
+        if (read_header(&reader, record->end, &name, &value) && (text = name_of(&reader, name, known, i)) &&
+            (content = bytes_of(&reader, value)) && (pair = PyTuple_Pack(2, text, content)))
+            PyObject_GC_UnTrack(pair); /* it cannot be part of a cycle */
+        if (!append(headers, pair)) Py_CLEAR(headers);
         Py_XDECREF(text);
         Py_XDECREF(content);
     }
@@ -216,6 +235,9 @@ static PyObject *columns(PyObject *arguments, bool with_contents) {
         return NULL;
     PyObject *offsets = PyList_New(0), *timestamps = PyList_New(0), *keys = PyList_New(0), *values = PyList_New(0),
              *headers = PyList_New(0), *result = NULL;
+    Names names = {0};
+    /* No list here can be garbage yet, but the collector would search them after every few hundred records. */
+    int was_collecting = PyGC_Disable();
     if (!offsets || !timestamps || !keys || !values || !headers) goto done;
     Py_ssize_t end = reader.at;
     if (end < 0 || end > reader.piece.len) {
@@ -233,12 +255,14 @@ static PyObject *columns(PyObject *arguments, bool with_contents) {
             !append(timestamps, PyLong_FromLongLong(plus(base_timestamp, record.timestamp_delta))) ||
             !append(keys, bytes_of(&reader, record.key)) ||
             !append(values, with_contents ? bytes_of(&reader, record.value) : PyBool_FromLong(record.value.length < 0)) ||
-            (with_contents && !append(headers, headers_of(reader, &record))))
+            (with_contents && !append(headers, headers_of(reader, &record, &names))))
             goto done;
     }
     result = with_contents ? Py_BuildValue("n(OOOOO)", end, offsets, timestamps, keys, values, headers)
                            : Py_BuildValue("n(OOOO)", end, offsets, timestamps, keys, values);
 done:
+    if (was_collecting) PyGC_Enable();
+    for (int i = 0; i < KNOWN_NAMES; i++) Py_XDECREF(names.text[i]);
     Py_XDECREF(offsets);
     Py_XDECREF(timestamps);
     Py_XDECREF(keys);
@@ -258,7 +282,7 @@ typedef struct {
     size_t size, capacity;
 } Writer;
 
-static bool reserve(Writer *writer, size_t length) {
+static inline bool reserve(Writer *writer, size_t length) {
     if (writer->bytes && length <= writer->capacity - writer->size) return true;
     size_t capacity = 2 * (writer->size + length) + 1024;
     char *bytes = length < PY_SSIZE_T_MAX / 4 - writer->size ? PyMem_Realloc(writer->bytes, capacity) : NULL;
@@ -271,14 +295,14 @@ static bool reserve(Writer *writer, size_t length) {
     return true;
 }
 
-static bool write_bytes(Writer *writer, const void *bytes, size_t length) {
+static inline bool write_bytes(Writer *writer, const void *bytes, size_t length) {
     if (!reserve(writer, length)) return false;
     if (length) memcpy(writer->bytes + writer->size, bytes, length);
     writer->size += length;
     return true;
 }
 
-static bool write_varint(Writer *writer, int64_t number) {
+static inline bool write_varint(Writer *writer, int64_t number) {
     if (!reserve(writer, LONGEST_VARINT)) return false;
     uint64_t zigzag = number < 0 ? ~((uint64_t)number << 1) : (uint64_t)number << 1;
     for (; zigzag > 0x7F; zigzag >>= 7) writer->bytes[writer->size++] = (char)(zigzag | 0x80);
@@ -288,6 +312,9 @@ static bool write_varint(Writer *writer, int64_t number) {
 
 static bool write_field(Writer *writer, PyObject *field) {
     if (field == Py_None) return write_varint(writer, -1);
+    if (PyBytes_CheckExact(field))
+        return write_varint(writer, Py_SIZE(field)) &&
+               write_bytes(writer, PyBytes_AsString(field), (size_t)Py_SIZE(field));
     Py_buffer view;
     if (PyObject_GetBuffer(field, &view, PyBUF_SIMPLE)) return false;
     bool done = write_varint(writer, view.len) && write_bytes(writer, view.buf, (size_t)view.len);
@@ -295,13 +322,21 @@ static bool write_field(Writer *writer, PyObject *field) {
     return done;
 }
 
+static bool is_pair(PyObject *header) {
+    return PyTuple_CheckExact(header) && Py_SIZE(header) == 2 && PyUnicode_Check(PyTuple_GetItem(header, 0));
+}
+
 static bool write_header(Writer *writer, PyObject *header) {
-    PyObject *pair = PySequence_Tuple(header), *name, *value;
+    PyObject *pair = PySequence_Tuple(header);
+    if (pair && !is_pair(pair)) {
+        PyErr_SetString(PyExc_TypeError, "a header is a name and a value");
+        Py_CLEAR(pair);
+    }
     const char *text;
     Py_ssize_t length;
-    bool done = pair && PyArg_ParseTuple(pair, "UO;a header is a name and a value", &name, &value) &&
-                (text = PyUnicode_AsUTF8AndSize(name, &length)) && write_varint(writer, length) &&
-                write_bytes(writer, text, (size_t)length) && write_field(writer, value);
+    bool done = pair && (text = PyUnicode_AsUTF8AndSize(PyTuple_GetItem(pair, 0), &length)) &&
+                write_varint(writer, length) && write_bytes(writer, text, (size_t)length) &&
+                write_field(writer, PyTuple_GetItem(pair, 1));
     Py_XDECREF(pair);
     return done;
 }
@@ -375,7 +410,31 @@ static PyObject *retain(PyObject *Py_UNUSED(module), PyObject *arguments) {
     return finish(&writer, &record, well);
 }
 
-/* ---- The hash of keys ---- */
+/* Adds the length of bytes or None. Returns false, without an exception, for anything else. */
+static bool add_plain(PyObject *field, int64_t *size) {
+    if (PyBytes_CheckExact(field)) *size += Py_SIZE(field);
+    return field == Py_None || PyBytes_CheckExact(field);
+}
+
+/* No Python code runs in here, so a list of headers cannot change. */
+static PyObject *plain_size(PyObject *Py_UNUSED(module), PyObject *const *arguments, Py_ssize_t count) {
+    if (count != 3) return PyErr_Format(PyExc_TypeError, "plain_size takes a key, a value and headers");
+    PyObject *headers = arguments[2];
+    int64_t size = RECORD_OVERHEAD;
+    bool is_list = PyList_CheckExact(headers);
+    bool plain = add_plain(arguments[0], &size) && add_plain(arguments[1], &size) &&
+                 (is_list || PyTuple_CheckExact(headers));
+    for (Py_ssize_t i = 0; plain && i < Py_SIZE(headers); i++) {
+        PyObject *header = is_list ? PyList_GetItem(headers, i) : PyTuple_GetItem(headers, i);
+        Py_ssize_t length = 0;
+        plain = is_pair(header) && add_plain(PyTuple_GetItem(header, 1), &size);
+        if (plain && !PyUnicode_AsUTF8AndSize(PyTuple_GetItem(header, 0), &length)) return NULL;
+        size += HEADER_OVERHEAD + length;
+    }
+    return PyLong_FromLongLong(plain ? size : -1);
+}
+
+/* ---- The hashes of keys ---- */
 
 static uint32_t little_endian(const uint8_t *bytes, Py_ssize_t length) {
     uint32_t word = 0;
@@ -400,13 +459,24 @@ static PyObject *murmur2(PyObject *Py_UNUSED(module), PyObject *data) {
     return PyLong_FromUnsignedLong(hash ^ hash >> 15);
 }
 
+static PyObject *fnv1a(PyObject *Py_UNUSED(module), PyObject *data) {
+    Py_buffer view;
+    if (PyObject_GetBuffer(data, &view, PyBUF_SIMPLE)) return NULL;
+    uint32_t hash = 0x811C9DC5;
+    for (Py_ssize_t i = 0; i < view.len; i++) hash = (hash ^ ((const uint8_t *)view.buf)[i]) * 0x01000193;
+    PyBuffer_Release(&view);
+    return PyLong_FromUnsignedLong(hash);
+}
+
 static PyMethodDef functions[] = {
     {"check", check, METH_VARARGS, NULL},
     {"decode", decode, METH_VARARGS, NULL},
     {"outline", outline, METH_VARARGS, NULL},
     {"encode", encode, METH_VARARGS, NULL},
     {"retain", retain, METH_VARARGS, NULL},
+    {"plain_size", (PyCFunction)(void (*)(void))plain_size, METH_FASTCALL, NULL},
     {"murmur2", murmur2, METH_O, NULL},
+    {"fnv1a", fnv1a, METH_O, NULL},
     {0},
 };
 

@@ -2,6 +2,8 @@
 from barnabas.protocol.records.pure_python import check as check
 from barnabas.protocol.records.pure_python import decode as decode
 from barnabas.protocol.records.pure_python import encode as encode
+from barnabas.protocol.records.pure_python import fnv1a as fnv1a
 from barnabas.protocol.records.pure_python import murmur2 as murmur2
 from barnabas.protocol.records.pure_python import outline as outline
+from barnabas.protocol.records.pure_python import plain_size as plain_size
 from barnabas.protocol.records.pure_python import retain as retain

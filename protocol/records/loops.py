@@ -10,7 +10,19 @@ from importlib.util import find_spec
 from os import environ
 from typing import Final
 
-__all__ = ["COMPILED", "WHY_NOT_COMPILED", "check", "decode", "describe", "encode", "murmur2", "outline", "retain"]
+__all__ = [
+    "COMPILED",
+    "WHY_NOT_COMPILED",
+    "check",
+    "decode",
+    "describe",
+    "encode",
+    "fnv1a",
+    "murmur2",
+    "outline",
+    "plain_size",
+    "retain",
+]
 
 
 def _why_not_compiled() -> str | None:
@@ -29,12 +41,14 @@ if COMPILED:
         check,
         decode,
         encode,
+        fnv1a,
         murmur2,
         outline,
+        plain_size,
         retain,
     )
 else:
-    from barnabas.protocol.records.pure_python import check, decode, encode, murmur2, outline, retain
+    from barnabas.protocol.records.pure_python import check, decode, encode, fnv1a, murmur2, outline, plain_size, retain
 
 
 def describe() -> str:

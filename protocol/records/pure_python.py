@@ -11,7 +11,7 @@ length -1 means null. Damaged records raise ValueError. Sums of timestamps and o
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from barnabas.protocol.types import Buffer
 
@@ -22,6 +22,11 @@ Outline: TypeAlias = tuple[list[int], list[int], list[bytes | None], list[bool]]
 """Offsets, timestamps (ms), keys, and whether each record is a tombstone."""
 Findings: TypeAlias = tuple[int, int, bool, list[int], list[tuple[int, int]]]
 """See `check`."""
+
+RECORD_OVERHEAD: Final = 21
+"""The most bytes that a record has besides its key, value and headers."""
+HEADER_OVERHEAD: Final = 10
+"""The most bytes that a header has besides its name and value."""
 
 _NO_TIMESTAMP: Final = -1
 _MOST_OFFENDERS: Final = 100
@@ -180,11 +185,16 @@ def decode(data: Buffer, position: int, count: int, base_offset: int, base_times
     reader = _Reader(data, position)
     columns: Columns = ([], [], [], [], [])
     offsets, timestamps, keys, values, all_headers = columns
-    for index in range(count):
+    is_far_from_wrapping = max(abs(base_offset), abs(base_timestamp)) < _INT64 // 2
+    while len(offsets) < count:
+        if is_far_from_wrapping:
+            position = reader.at = _decode_usual(data, position, count, base_offset, base_timestamp, columns)
+            if len(offsets) == count:
+                break
         try:
             offset_delta, timestamp_delta, key, value, headers = reader.record()
         except ValueError:
-            if not index:
+            if not offsets:
                 raise
             break
         position = reader.at
@@ -194,6 +204,76 @@ def decode(data: Buffer, position: int, count: int, base_offset: int, base_times
         values.append(value)
         all_headers.append(headers)
     return position, columns
+
+
+def _decode_usual(data: Buffer, at: int, count: int, base_offset: int, base_timestamp: int, columns: Columns) -> int:
+    """Fill the columns up to `count` records, and return the position after the last one.
+
+    Calls would cost more than the work, so this reads varints in line. It stops before a record that is damaged, or has
+    an unusually long varint. `_Reader` deals with that one.
+    """
+    offsets, timestamps, keys, values, all_headers = columns
+    done, is_bytes = at, isinstance(data, bytes)
+    try:
+        for _ in range(count - len(offsets)):
+            length = data[at]
+            if length > 0x7F:
+                at += 1
+                if data[at] > 0x7F:
+                    break
+                length += (data[at] << 7) - 0x80
+            done_next = at + 1 + (length >> 1)
+            record: Any = data[at + 1 : done_next] if is_bytes else bytes(data[at + 1 : done_next])
+            time, at = record[1], 2
+            if time > 0x7F:
+                time, at = time + (record[2] << 7) - 0x80, 3
+                if time > 0x3FFF:
+                    time, at = time + (record[3] << 14) - 0x4000, 4
+            delta = record[at]
+            if delta > 0x7F:
+                at += 1
+                delta += (record[at] << 7) - 0x80
+            size = record[at + 1]
+            at += 2
+            if size == 1:
+                key = None
+            elif size & 0x81:
+                break
+            else:
+                key = record[at : (at := at + (size >> 1))]
+            size = record[at]
+            if size > 0x7F:
+                at += 1
+                size += (record[at] << 7) - 0x80
+            value = record[at + 1 : (at := at + 1 + (size >> 1))]
+            number = record[at]
+            if (length | delta | number) & 1 or (delta | size) > 0x3FFF or time > 0x1FFFFF or number > 0x7F:
+                break
+            if size & 1:
+                if size != 1:
+                    break
+                value = None
+            at += 1
+            headers: list[Header] = []
+            while number:
+                number -= 2
+                name_size = record[at]
+                name = record[at + 1 : (at := at + 1 + (name_size >> 1))]
+                size = record[at]
+                if (name_size | size) & 0x81:
+                    return done
+                headers.append((name.decode("utf-8", "replace"), record[at + 1 : (at := at + 1 + (size >> 1))]))
+            if not at == len(record) == length >> 1:
+                break
+            offsets.append(base_offset + (delta >> 1))
+            timestamps.append(base_timestamp + ((time >> 1) ^ -(time & 1)))
+            keys.append(key)
+            values.append(value)
+            all_headers.append(headers)
+            at = done = done_next
+    except IndexError:
+        pass  # the record is damaged, and `_Reader` says how
+    return done
 
 
 def outline(data: Buffer, position: int, count: int, base_offset: int, base_timestamp: int, /) -> tuple[int, Outline]:
@@ -230,6 +310,40 @@ def retain(data: Buffer, keep: Buffer, old_base: int, new_base: int, /) -> bytes
             _write_field(output, record)
     reader.need_end()
     return bytes(output)
+
+
+def plain_size(key: object, value: object, headers: object, /) -> int:
+    """The most bytes that a record takes in a batch, or -1 if the record is not in plain form.
+
+    In plain form, the key and the value are bytes or None. The headers are a list or a tuple of tuples, each with a
+    string and bytes or None. A copy of such a record needs only a copy of that list.
+    """
+    size = RECORD_OVERHEAD
+    for field in (key, value):
+        if type(field) is bytes:
+            size += len(field)
+        elif field is not None:
+            return -1
+    if type(headers) is not list and type(headers) is not tuple:
+        return -1
+    for header in headers:
+        if type(header) is not tuple or len(header) != 2 or not isinstance(header[0], str):
+            return -1
+        name, content = header
+        if type(content) is bytes:
+            size += len(content)
+        elif content is not None:
+            return -1
+        size += HEADER_OVERHEAD + len(name.encode())
+    return size
+
+
+def fnv1a(data: Buffer, /) -> int:
+    """The 32-bit FNV-1a hash of `data`, unsigned."""
+    value = 0x811C9DC5
+    for byte in data:
+        value = (value ^ byte) * 0x01000193 & _MASK
+    return value
 
 
 def murmur2(data: Buffer, /) -> int:

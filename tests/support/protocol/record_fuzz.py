@@ -49,6 +49,7 @@ def compare(compiled, data, count, base, cuts, keep):
         ("outline", whole, 0, count, base, base),
         ("retain", whole, _exact(keep), base, base // 2),
         ("murmur2", whole),
+        ("fnv1a", whole),
     ]
     results = []
     for name, *arguments in calls:
@@ -64,6 +65,12 @@ def _exact(data):
 
 def _number(chance):
     return chance.choice([chance.choice(EDGES), chance.randrange(-100, 100), chance.randrange(-INT64, INT64)])
+
+
+def _timestamp(chance, base):
+    """Often near the base, as real ones are: the twin reads those in a way of their own."""
+    near = base + chance.choice([0, -1, 63, 64, 8191, 8192, (1 << 20) - 1, 1 << 20])
+    return near if abs(near) < INT64 and chance.random() < 0.7 else _number(chance)
 
 
 def _field(chance):
@@ -84,11 +91,12 @@ def run_seed(compiled, seed):
     count, base = chance.choice([0, 1, 1, 2, 3, 8]), _number(chance)
     names = ["", "trace", "Schloß", "\N{SNOWMAN}" * 30]
     columns = (
-        tuple(_number(chance) for _ in range(count)),
+        tuple(_timestamp(chance, base) for _ in range(count)),
         tuple(_field(chance) for _ in range(count)),
         tuple(_field(chance) for _ in range(count)),
         tuple([(chance.choice(names), _field(chance)) for _ in range(chance.randrange(3))] for _ in range(count)),
     )
+    assert list(map(compiled.plain_size, *columns[1:])) == list(map(pure_python.plain_size, *columns[1:]))
     valid = compiled.encode(*columns, base)
     assert valid == pure_python.encode(*columns, base)
     for data in (valid, *(_damaged(chance, valid) for _ in range(6))):

@@ -45,6 +45,43 @@ def test_both_find_the_same_in_valid_and_damaged_records(records, base, draws):
     compare(_compiled, data, count, base, cuts, draws.draw(st.binary(min_size=len(records), max_size=len(records))))
 
 
+odd = st.sampled_from(
+    ["text", 5, bytearray(b"x"), memoryview(b"x"), {}, ["name", b""], ("name",), (5, b""), ("a", "b")]
+)
+small = st.none() | st.binary(max_size=80)
+
+
+@given(small | odd, small | odd, st.lists(st.tuples(st.text(max_size=5), small) | odd, max_size=3) | odd)
+def test_both_measure_the_same_and_never_too_little(key, value, headers):
+    size = _compiled.plain_size(key, value, headers)
+    assert size == pure_python.plain_size(key, value, headers)
+    assert size == -1 or size >= len(_compiled.encode((INT64 - 1,), (key,), (value,), (headers,), 0))
+
+
+@both
+def test_only_a_record_that_cannot_change_is_plain(module):
+    assert module.plain_size(b"k", None, [("ä", b"12"), ("b", None)]) == 21 + 1 + 14 + 11
+    assert module.plain_size(bytearray(1), None, ()) == module.plain_size(None, None, [["a", b""]]) == -1
+
+
+@both
+def test_fnv1a_gives_the_published_hashes(module):
+    assert [module.fnv1a(data) for data in (b"", b"a", b"foobar")] == [0x811C9DC5, 0xE40C292C, 0xBF9CF968]
+
+
+@pytest.mark.parametrize("is_on", [True, False])
+def test_decoding_leaves_the_garbage_collector_as_it_was(is_on):
+    data = _compiled.encode(*columns_of([(1, b"k", b"v", [(f"h{n}", b"") for n in range(20)])] * 2), 0)
+    (gc.enable if is_on else gc.disable)()
+    try:
+        assert _compiled.decode(data, 0, 2, 0, 0) == pure_python.decode(data, 0, 2, 0, 0)
+        with pytest.raises(ValueError, match=r"fit|ends"):
+            _compiled.decode(data[:9], 0, 1, 0, 0)
+        assert gc.isenabled() == is_on
+    finally:
+        gc.enable()
+
+
 @both
 def test_a_check_names_the_first_hundred_offenders_of_each_kind(module):
     data = module.encode(*columns_of([(5, None, b"", ()), (11, b"", b"", ()), (-1, b"", b"abc", ())] * 150), 0)
