@@ -23,6 +23,7 @@ class HandlerConfig:
         self.groups: Final = group_config(settings)
         self.consumer_groups: Final = consumer_config(settings)
         self.has_consumer_protocol: Final = "consumer" in settings.list("group.coordinator.rebalance.protocols")
+        self.has_streams_protocol: Final = "streams" in settings.list("group.coordinator.rebalance.protocols")
         self.has_authorizer: Final = authorizer(settings) is not None
         self.delegation_token_secret: Final = settings.optional_str("delegation.token.secret.key")
         self.transaction_max_timeout_ms: Final = settings.int("transaction.max.timeout.ms")

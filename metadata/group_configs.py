@@ -19,6 +19,8 @@ from barnabas.metadata.setting_values import Value
 from barnabas.metadata.topic_configs import TopicConfig
 from barnabas.protocol.errors import ErrorCode, WireError
 
+_RACK_TAGS = "streams.rack.aware.assignment.tags"
+
 _DEAD_LETTER_TOPIC: Final = "errors.deadletterqueue.topic.name"
 
 
@@ -67,6 +69,9 @@ def validate_group_configs(values: Mapping[str, str], setting: Callable[[str], i
         _check_bounds(known[name], value, setting)
     if str(parsed.get(_DEAD_LETTER_TOPIC, "")).startswith("__"):
         raise WireError(ErrorCode.INVALID_CONFIG, f"{_DEAD_LETTER_TOPIC}: DLQ topic name must not start with '__'")
+    tags = [tag.strip() for tag in values.get(_RACK_TAGS, "").split(",")]
+    if len(set(tags)) < len(tags):
+        raise WireError(ErrorCode.INVALID_CONFIG, f"{_RACK_TAGS} must not contain duplicate tag keys.")
     for config in known.values():
         if config.above is not None and {config.name, config.above} & parsed.keys():
             _check_above(config, known[config.above], parsed, setting)

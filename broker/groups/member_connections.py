@@ -17,7 +17,8 @@ if TYPE_CHECKING:
     from barnabas.server.requests.connection import Connection
     from barnabas.server.requests.dispatch import Api, ApiTable, Request
 
-_OF_MEMBERS: Final = (ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.LEAVE_GROUP, ApiKey.CONSUMER_GROUP_HEARTBEAT)
+_WITH_EPOCHS: Final = (ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_HEARTBEAT)
+_OF_MEMBERS: Final = (ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.LEAVE_GROUP, *_WITH_EPOCHS)
 
 
 class MemberConnections:
@@ -41,7 +42,7 @@ class MemberConnections:
         connection, body = request.connection, request.body
         is_new = connection not in self._groups
         groups = self._groups.setdefault(connection, set())
-        if api.key is ApiKey.LEAVE_GROUP or (api.key is ApiKey.CONSUMER_GROUP_HEARTBEAT and body.member_epoch < 0):
+        if api.key is ApiKey.LEAVE_GROUP or (api.key in _WITH_EPOCHS and body.member_epoch < 0):
             groups.discard(body.group_id)
         else:
             groups.add(body.group_id)

@@ -81,22 +81,28 @@ class AutoTopicCreation:
         await self._cache.wait_until(lambda image: _has_leaders(image, name))
 
     async def _create(self, creation: _Creation, origin: Origin) -> None:
-        topics = [self._creatable(name) for name in creation.names]
-        message = CreateTopicsRequest(topics=topics, timeout_ms=self._timeout_ms)
         creation.refused.update(creation.names)  # until the answer says otherwise
-        response = None
         try:
-            response = await self._forwarder.forward(origin, message, CreateTopicsRequest.VERSIONS[1])
-            assert isinstance(response, CreateTopicsResponse)
-            creation.refused.difference_update(_created(response))
-        except ControllerUnavailable as error:
-            log.warning("topics could not be created on demand", topics=creation.names, reason=str(error))
+            creation.refused = set(await self.send([self._creatable(name) for name in creation.names], origin))
         finally:
-            if self._audit is not None and origin is not self._own_origin:  # the controller logs the broker's own
-                self._audit.created_on_demand(str(origin.principal), origin.host, origin.client_id, message, response)
             for name in creation.names:
                 del self._under_way[name]
             creation.answered.set()
+
+    async def send(self, topics: list[CreateTopicsRequest.CreatableTopic], origin: Origin) -> dict[str, str]:
+        """Ask the controller for these topics. Returns the reason for each that will not exist in a moment."""
+        message = CreateTopicsRequest(topics=topics, timeout_ms=self._timeout_ms)
+        names, response = [topic.name for topic in topics], None
+        try:
+            response = await self._forwarder.forward(origin, message, CreateTopicsRequest.VERSIONS[1])
+            assert isinstance(response, CreateTopicsResponse)
+            return _refused(response)
+        except ControllerUnavailable as error:
+            log.warning("topics could not be created on demand", topics=names, reason=str(error))
+            return dict.fromkeys(names, str(error))
+        finally:
+            if self._audit is not None and origin is not self._own_origin:  # the controller logs the broker's own
+                self._audit.created_on_demand(str(origin.principal), origin.host, origin.client_id, message, response)
 
     def _creatable(self, name: str) -> CreateTopicsRequest.CreatableTopic:
         internal = self._internal.get(name)
@@ -118,20 +124,16 @@ class _Creation:
         self.refused: set[str] = set()
 
 
-def _created(response: CreateTopicsResponse) -> list[str]:
-    """The topics that exist now, or will exist in a moment."""
-    created = []
+def _refused(response: CreateTopicsResponse) -> dict[str, str]:
+    refused = {}
     for topic in response.topics:
-        if topic.error_code in (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS) and topic.name is not None:
-            created.append(topic.name)
-        else:
+        if topic.error_code not in (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS):
+            error = ErrorCode.of(topic.error_code).name
             log.warning(
-                "topic could not be created on demand",
-                topic=topic.name,
-                error=ErrorCode.of(topic.error_code).name,
-                reason=topic.error_message,
+                "topic could not be created on demand", topic=topic.name, error=error, reason=topic.error_message
             )
-    return created
+            refused[topic.name or ""] = topic.error_message or error
+    return refused
 
 
 def _has_leaders(image: MetadataImage, name: str) -> bool:

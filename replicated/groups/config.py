@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from barnabas.replicated.groups.consumer_config import ConsumerConfig
+from barnabas.replicated.groups.streams_config import StreamsConfig
 
 
 class GroupConfig(msgspec.Struct, frozen=True, kw_only=True):
@@ -22,3 +23,4 @@ class GroupConfig(msgspec.Struct, frozen=True, kw_only=True):
     retention_check_interval: float = 600.0
     consumer: ConsumerConfig = msgspec.field(default_factory=ConsumerConfig)
     """The settings of the new consumer group protocol."""
+    streams: StreamsConfig = msgspec.field(default_factory=StreamsConfig)

@@ -11,6 +11,7 @@ from barnabas.replicated.records import Record
 
 CLASSIC: Final = "classic"
 CONSUMER: Final = "consumer"
+STREAMS: Final = "streams"
 
 CONSUMER_PROTOCOL: Final = "consumer"
 """The protocol type of consumers, whose subscriptions and assignments the coordinator can read."""
@@ -40,7 +41,7 @@ class Group(Protocol):
 
     @property
     def type(self) -> str:
-        """CLASSIC or CONSUMER."""
+        """As in ListGroups: CLASSIC, CONSUMER, ..."""
         ...
 
     @property

@@ -20,6 +20,8 @@ def list_groups(
 ) -> list[ListGroupsResponse.ListedGroup]:
     """The groups in one of these states and of one of these types, by default all. Case is ignored."""
     wanted_states = {state.lower().strip() for state in states}
+    if "not_ready" in wanted_states:  # Apache Kafka's filter has its own name for this state of streams groups
+        wanted_states.add("notready")
     wanted_types = {name.lower() for name in types}
     return [
         ListGroupsResponse.ListedGroup(

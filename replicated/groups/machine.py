@@ -46,12 +46,13 @@ from barnabas.replicated.groups.consumer.groups import ConsumerGroups
 from barnabas.replicated.groups.deadlines import Deadlines
 from barnabas.replicated.groups.draft import Draft, answered
 from barnabas.replicated.groups.events import GroupListener, nobody_listens
-from barnabas.replicated.groups.group import Caller, Group
+from barnabas.replicated.groups.group import CONSUMER, STREAMS, Caller, Group
 from barnabas.replicated.groups.listing import describe_group, list_groups
 from barnabas.replicated.groups.offsets import commit as offsets_commit
 from barnabas.replicated.groups.offsets import expiry
 from barnabas.replicated.groups.offsets.fetch import fetch_offsets
 from barnabas.replicated.groups.offsets.state import Offsets
+from barnabas.replicated.groups.streams.deadline_kinds import OF_STREAMS_MEMBER, STREAMS_DEADLINES, STREAMS_SESSION
 from barnabas.replicated.records import CoordinatorRecord, Record, TransactionEnd
 from barnabas.replicated.runtime import Result
 from barnabas.replicated.stall_grace import CONTACT_SECONDS, HEARTBEAT_SECONDS
@@ -59,10 +60,13 @@ from barnabas.replicated.stall_grace import CONTACT_SECONDS, HEARTBEAT_SECONDS
 if TYPE_CHECKING:
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
+    from barnabas.replicated.groups.streams.groups import StreamsGroups
 
 
-_SESSIONS: Final = frozenset({SESSION, MEMBER_SESSION})
-_SILENCE: Final = frozenset({SESSION, SYNC, *OF_MEMBER})
+_SESSIONS: Final = frozenset({SESSION, MEMBER_SESSION, STREAMS_SESSION})
+_SILENCE: Final = frozenset({SESSION, SYNC, *OF_MEMBER, *OF_STREAMS_MEMBER})
+_GIVE_WAY_WHEN_EMPTY: Final = (CONSUMER, STREAMS)
+"""The types of groups that a JoinGroup turns into classic groups once they have no members."""
 
 
 class GroupCoordinator:
@@ -87,6 +91,7 @@ class GroupCoordinator:
         self.consumer: Final = ConsumerGroups(
             config.consumer, self.groups, image, self._deadlines, self._rebalances, new_member_id
         )
+        self._streams: StreamsGroups | None = None
         self._contact_until = 0.0
         """After the broker has stalled, clients have until this time to make contact."""
         self._expiry_at = inf
@@ -108,6 +113,8 @@ class GroupCoordinator:
             self.consumer.handle_join_group(group, request, caller, waiter, draft)
             return draft.decision()
         if not isinstance(group, ClassicGroup):
+            if group is not None and not (group.is_empty and group.type in _GIVE_WAY_WHEN_EMPTY):
+                return answered(waiter, refusal(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, ""))
             if request.member_id:
                 return answered(waiter, refusal(ErrorCode.UNKNOWN_MEMBER_ID, request.member_id))
             if group is not None:
@@ -137,7 +144,7 @@ class GroupCoordinator:
 
     def handle_leave_group(self, request: LeaveGroupRequest, waiter: Waiter, now: float, now_ms: int) -> Decision:
         """LeaveGroup. Since v3 it can name several members."""
-        if request.group_id and request.group_id not in self.groups:
+        if request.group_id and not isinstance(self.groups.get(request.group_id), ClassicGroup | ConsumerGroup):
             members = [left(identity, ErrorCode.UNKNOWN_MEMBER_ID) for identity in request.members]
             return answered(waiter, LeaveGroupResponse(members=members))
         draft, group = Draft(now, now_ms, self._tell), self._group_of_members(request.group_id)
@@ -167,6 +174,17 @@ class GroupCoordinator:
     def handle_consumer_describe(self, group_id: str, waiter: Waiter) -> Decision:
         """ConsumerGroupDescribe of one group."""
         return answered(waiter, self.consumer.handle_describe(group_id))
+
+    # Streams groups
+
+    @property
+    def streams(self) -> StreamsGroups:
+        """Handles the requests of streams groups. Its code is imported when it is first needed."""
+        if self._streams is None:
+            from barnabas.replicated.groups.streams.groups import StreamsGroups  # noqa: PLC0415
+
+            self._streams = StreamsGroups(self._config.streams, self.groups, self._image, self._deadlines, self._tell)
+        return self._streams
 
     # Offsets
 
@@ -251,6 +269,8 @@ class GroupCoordinator:
         group = None if key is None else self.groups.get(key[1])
         if key is not None and key[0] in CONSUMER_DEADLINES:
             self.consumer.handle_due(key, draft)
+        elif key is not None and key[0] in STREAMS_DEADLINES:
+            self.streams.handle_due(key, draft)
         elif key is not None and isinstance(group, ClassicGroup):
             self._due(group, key, draft)
         return draft.decision()
@@ -292,6 +312,8 @@ class GroupCoordinator:
                 self.offsets.replay(record, log_offset)
             elif isinstance(record.key, GroupMetadataKey):
                 self._replay_group(record, record.key.group)
+            elif record.key.NAME.startswith("StreamsGroup"):
+                self.streams.replay(record)
             else:
                 self.consumer.replay(record)
 
@@ -327,6 +349,8 @@ class GroupCoordinator:
             if isinstance(group, ClassicGroup):
                 self._rebalances.start(group, draft)
         self.consumer.loaded(now)
+        if self._streams is not None:
+            self._streams.loaded(now)
         self._expiry_at = now + self._config.retention_check_interval
 
     def awaited(self) -> Mapping[Any, float]:

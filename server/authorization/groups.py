@@ -22,6 +22,7 @@ from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, I
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
 from barnabas.protocol.messages.produce import ProduceRequest
 from barnabas.protocol.records.batch import looks_transactional
+from barnabas.protocol.streams_topology import topics_of
 from barnabas.server.authentication.principal import Principal
 from barnabas.server.authorization.needs import Each, Verdict, Whole, asks, refuse, rule, sort_out, subject_of, topic_of
 from barnabas.server.authorization.operations import ON_GROUP
@@ -37,6 +38,7 @@ _EACH_GROUP: Final = Each(AclOperation.DESCRIBE, AclResource.GROUP, "groups/grou
 _ONE_GROUP: Final = Whole(AclOperation.DESCRIBE, AclResource.GROUP, "group_id")
 _CONFIGURED: Final = {ResourceType.TOPIC: AclResource.TOPIC, ResourceType.GROUP: AclResource.GROUP}
 _HIDDEN_TOPICS: Final = "The group has described topic(s) that the client is not authorized to describe."
+_HIDDEN_TOPOLOGY: Final = "The described group uses topics that the client is not authorized to describe."
 
 
 @rule("key", "coordinator_keys")
@@ -95,6 +97,36 @@ def consumer_group_describe(request: Request) -> bool:
                     group_id=group.group_id,
                     error_code=ErrorCode.TOPIC_AUTHORIZATION_FAILED,
                     error_message=_HIDDEN_TOPICS,
+                )
+
+    request.amend(hide)
+    return True
+
+
+@rule("topology", "client_tags/key")
+def streams_group_heartbeat(request: Request) -> bool:
+    """DESCRIBE on each topic of the topology. The handler asks for CREATE before it creates internal topics."""
+    topology = request.body.topology
+    for name in () if topology is None else topics_of(topology.subtopologies):
+        if not asks(request, (AclOperation.DESCRIBE, AclResource.TOPIC, name)):
+            refuse(request, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+            return False
+    return True
+
+
+@rule()
+def streams_group_describe(request: Request) -> bool:
+    """A group is hidden if its topology has a topic that the client may not describe."""
+    subject = subject_of(request)
+
+    def hide(answer: Any) -> None:
+        for index, group in enumerate(answer.groups):
+            names = () if group.topology is None else topics_of(group.topology.subtopologies or ())
+            if not all(subject.may((AclOperation.DESCRIBE, AclResource.TOPIC, name)) for name in names):
+                answer.groups[index] = answer.DescribedGroup(
+                    group_id=group.group_id,
+                    error_code=ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+                    error_message=_HIDDEN_TOPOLOGY,
                 )
 
     request.amend(hide)

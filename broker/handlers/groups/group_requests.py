@@ -27,6 +27,12 @@ def consumer_protocol(parts: BrokerParts) -> Callable[[], bool]:
     return lambda: is_enabled and parts.cache.image.features.level(GROUP_VERSION) >= 1
 
 
+def streams_protocol(parts: BrokerParts) -> Callable[[], bool]:
+    """Returns whether the cluster and this node have the protocol of KIP-1071."""
+    is_enabled = parts.config.has_streams_protocol
+    return lambda: is_enabled and parts.cache.image.features.has_streams_groups
+
+
 def caller_of(request: Request) -> Caller:
     """The sender of the request. The host is written as in Kafka."""
     client, host, subject = request.header.client_id or "", f"/{request.host}", request.subject

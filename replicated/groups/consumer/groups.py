@@ -116,7 +116,9 @@ class ConsumerGroups:
             if not group.is_empty:
                 return self._conversions.upgrade(group, draft)
             draft.records += group.tombstones()
-        return group if isinstance(group, ConsumerGroup) else ConsumerGroup(request.group_id)
+        elif group is not None:
+            return self._consumer_group(request.group_id)
+        return ConsumerGroup(request.group_id)
 
     def handle_describe(self, group_id: str) -> DescribedGroup:
         """ConsumerGroupDescribe of one group."""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
+from typing import Protocol, TypeVar
 
 from msgspec.structs import replace
 
@@ -23,7 +24,27 @@ from barnabas.replicated.groups.draft import Draft
 from barnabas.replicated.groups.events import Rebalanced
 
 
-def check_not_full(group: ConsumerGroup, member_id: str, instance_id: str | None, max_size: int) -> None:
+class _Member(Protocol):
+    @property
+    def id(self) -> str: ...
+
+
+_M_co = TypeVar("_M_co", bound=_Member, covariant=True)
+
+
+class _Roster(Protocol[_M_co]):
+    """A group with static members. Streams groups have the same rules for them."""
+
+    @property
+    def type(self) -> str: ...
+
+    @property
+    def members(self) -> Mapping[str, _M_co]: ...
+
+    def static_member(self, instance_id: str | None) -> _M_co | None: ...
+
+
+def check_not_full(group: _Roster[_Member], member_id: str, instance_id: str | None, max_size: int) -> None:
     """Raises `WireError` GROUP_MAX_SIZE_REACHED if the group is full. A static member that takes its old place is
     always let in.
     """
@@ -31,11 +52,11 @@ def check_not_full(group: ConsumerGroup, member_id: str, instance_id: str | None
     if len(group.members) >= max_size and not known:
         raise WireError(
             ErrorCode.GROUP_MAX_SIZE_REACHED,
-            f"The consumer group has reached its maximum capacity of {max_size} members.",
+            f"The {group.type} group has reached its maximum capacity of {max_size} members.",
         )
 
 
-def known_static_member(group: ConsumerGroup, member_id: str, instance_id: str) -> ConsumerMember:
+def known_static_member(group: _Roster[_M_co], member_id: str, instance_id: str) -> _M_co:
     """The member with this instance id. Raises `WireError` if there is none, or if it has another member id."""
     member = group.static_member(instance_id)
     if member is None:
@@ -44,7 +65,7 @@ def known_static_member(group: ConsumerGroup, member_id: str, instance_id: str) 
     return member
 
 
-def check_not_fenced(member: ConsumerMember, member_id: str, instance_id: str) -> None:
+def check_not_fenced(member: _Member, member_id: str, instance_id: str) -> None:
     """Raises `WireError` FENCED_INSTANCE_ID if another member has taken over the instance id."""
     if member.id != member_id:
         raise WireError(

@@ -27,7 +27,6 @@ from barnabas.replicated.groups.consumer.records import (
 )
 from barnabas.replicated.groups.consumer.subscription import SubscribedTopics
 from barnabas.replicated.groups.consumer.target_assignment import new_target, target_records
-from barnabas.replicated.groups.consumer_config import ConsumerConfig
 from barnabas.replicated.groups.draft import Draft
 from barnabas.replicated.groups.events import Rebalanced
 
@@ -86,7 +85,8 @@ class MemberUpdate:
     def assign(self) -> Target:
         """The fourth step. Returns this member's target, which may not have changed."""
         group, config, now_ms = self._group, self._context.config_of(self._group.id), self._turn.now_ms
-        if group.assignment_epoch >= self.epoch or not may_assign(group, config, now_ms):
+        is_due = may_assign(group.assignment_timestamp_ms, config.assignment_interval_ms.value, now_ms)
+        if group.assignment_epoch >= self.epoch or not is_due:
             return Target(epoch=group.assignment_epoch, partitions=group.target_of(self.updated))
         assignor = ASSIGNORS[self._assignor(config.assignors)]
         target = new_target(group, self.updated, self._patterns, assignor, self._context.image())
@@ -124,11 +124,10 @@ class MemberUpdate:
         return after
 
 
-def may_assign(group: ConsumerGroup, config: ConsumerConfig, now_ms: int) -> bool:
+def may_assign(last_ms: int, interval_ms: int, now_ms: int) -> bool:
     """Whether the assignment interval has passed since the last target. Always True if the interval is 0.
 
     If the last target seems to be from the future, its coordinator's clock was wrong, and the interval counts as
     passed.
     """
-    last_ms, interval_ms = group.assignment_timestamp_ms, config.assignment_interval_ms.value
     return not last_ms or not interval_ms or not last_ms <= now_ms < last_ms + interval_ms

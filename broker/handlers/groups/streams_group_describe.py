@@ -1,0 +1,73 @@
+"""StreamsGroupDescribe (v0, v1): streams groups with their topologies and members (KIP-1071).
+
+v1 names the assignor. It can also ask for the topology's full description, which Barnabas does not store.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from barnabas.broker.handlers.groups.group_requests import Parts, streams_protocol, submit
+from barnabas.broker.parts import BrokerParts
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.messages.streams_group_describe import StreamsGroupDescribeRequest, StreamsGroupDescribeResponse
+from barnabas.server.authorization.operations import ON_GROUP
+from barnabas.server.requests.dispatch import Handler
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from barnabas.broker.handlers.groups.group_requests import GroupCoordinators
+    from barnabas.replicated.answers import Waiter
+    from barnabas.server.requests.dispatch import Request
+
+_Group = StreamsGroupDescribeResponse.DescribedGroup
+_DESCRIPTION_NOT_STORED: Final = 1
+
+
+def make_handler(parts: BrokerParts) -> Handler:
+    return StreamsGroupDescribeHandler(parts.groups, streams_protocol(parts)).handle
+
+
+class StreamsGroupDescribeHandler:
+    """See the module's text. `enabled` returns whether the cluster has this protocol (yet)."""
+
+    def __init__(self, coordinators: GroupCoordinators, enabled: Callable[[], bool]) -> None:
+        self._coordinators: Final = coordinators
+        self._enabled: Final = enabled
+
+    def handle(self, request: Request[StreamsGroupDescribeRequest]) -> None:
+        """Each group is described by its coordinator."""
+        group_ids = request.body.group_ids
+        parts = Parts(len(group_ids), partial(_answer, request))
+        for index, group_id in enumerate(group_ids):
+            waiter = parts.waiter(index, partial(_failed, group_id))
+            if not self._enabled():
+                waiter.fail(WireError(ErrorCode.UNSUPPORTED_VERSION))
+            elif not group_id:
+                waiter.fail(WireError(ErrorCode.INVALID_GROUP_ID))
+            else:
+                self._ask(group_id, waiter)
+
+    def _ask(self, group_id: str, waiter: Waiter) -> None:
+        submit(
+            self._coordinators,
+            group_id,
+            lambda machine, _, __: machine.streams.handle_describe(group_id, waiter),
+            waiter,
+        )
+
+
+def _answer(request: Request[StreamsGroupDescribeRequest], groups: list[_Group]) -> None:
+    for group in groups:
+        if group.error_code == ErrorCode.NONE:
+            if request.body.include_authorized_operations:
+                group.authorized_operations = ON_GROUP
+            if request.body.include_topology_description:
+                group.topology_description_status = _DESCRIPTION_NOT_STORED
+    request.reply(StreamsGroupDescribeResponse(groups=groups))
+
+
+def _failed(group_id: str, error: WireError) -> _Group:
+    return _Group(group_id=group_id, error_code=error.code, error_message=error.message)
