@@ -176,7 +176,8 @@ class ClassicInConsumerGroup:
         if group.is_stale:
             group.is_stale = context.metadata_hash(group.subscribed_topics()) != group.metadata_hash
         outdated = group.is_stale or group.epoch > group.assignment_epoch
-        return outdated and may_assign(group, context.config_of(group.id), draft.now_ms)
+        interval_ms = context.config_of(group.id).assignment_interval_ms.value
+        return outdated and may_assign(group.assignment_timestamp_ms, interval_ms, draft.now_ms)
 
     def _known(
         self, group: ConsumerGroup, member_id: str, instance_id: str | None, generation: int
