@@ -1,9 +1,10 @@
-"""The trio client in groups and transactions, against Apache Kafka: what `tests/cluster` asks of it with Barnabas."""
+"""Each kind of client against Apache Kafka: what `tests/cluster` asks of it with Barnabas."""
 
 from __future__ import annotations
 
 import pytest
 
+from tests.support.client import kinds
 from tests.support.client.suite import checks
 from tests.support.kafka.apache_kafka import ApacheKafka
 
@@ -11,5 +12,6 @@ CHECKS = checks()
 
 
 @pytest.mark.parametrize("name", CHECKS)
-async def test_client(kafka_of_one: ApacheKafka, name: str) -> None:
-    await CHECKS[name](kafka_of_one.bootstrap)
+@pytest.mark.parametrize("kind", ["trio", "asyncio", pytest.param("blocking", marks=pytest.mark.proof)])
+def test_client(kafka_of_one: ApacheKafka, kind: str, name: str) -> None:
+    kinds.run(kind, CHECKS[name], kafka_of_one.bootstrap)

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.support.client.guide import EXAMPLES, GIVEN, run_example
+from tests.support.client.kinds import KINDS
 from tests.support.kafka import apache_kafka
 from tests.support.kafka.older_broker import kafka_of_release
 
@@ -25,5 +26,6 @@ def bootstrap(request: pytest.FixtureRequest) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("example", EXAMPLES, ids=range(len(EXAMPLES)))
-def test_the_examples_work(bootstrap: str, example: str) -> None:
-    run_example(example, bootstrap)
+@pytest.mark.parametrize("kind", KINDS)
+def test_the_examples_work(bootstrap: str, kind: str, example: str) -> None:
+    run_example(example, bootstrap, kind)

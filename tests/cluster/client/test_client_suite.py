@@ -1,10 +1,11 @@
-"""The trio client in groups and transactions, against Barnabas. `tests/interop` runs the same against Apache Kafka."""
+"""Each kind of client against Barnabas. `tests/interop` runs the same against Apache Kafka."""
 
 from __future__ import annotations
 
 import pytest
 
 from barnabas.testing.processes import Cluster
+from tests.support.client import kinds
 from tests.support.client.suite import checks
 
 pytestmark = pytest.mark.cluster
@@ -13,5 +14,8 @@ CHECKS = checks()
 
 
 @pytest.mark.parametrize("name", CHECKS)
-async def test_client(three_by_three: Cluster, name: str) -> None:
-    await CHECKS[name](three_by_three.bootstrap)
+@pytest.mark.parametrize(
+    "kind", ["trio", "asyncio", *(pytest.param(each, marks=pytest.mark.long) for each in ("blocking", "uvloop"))]
+)
+def test_client(three_by_three: Cluster, kind: str, name: str) -> None:
+    kinds.run(kind, CHECKS[name], three_by_three.bootstrap)

@@ -1,4 +1,4 @@
-"""Every example of the client's guide, run as it stands there."""
+"""Every example of the client's guide, run as it stands there, and with the other kinds of client."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import pytest
 
 from barnabas.testing import embedded
 from tests.support.client.guide import EXAMPLES, GIVEN, run_example
+from tests.support.client.kinds import KINDS
 
 pytestmark = pytest.mark.cluster
 
@@ -22,5 +23,6 @@ def bootstrap() -> Iterator[str]:
 
 
 @pytest.mark.parametrize("example", EXAMPLES, ids=range(len(EXAMPLES)))
-def test_the_examples_work(bootstrap: str, example: str) -> None:
-    run_example(example, bootstrap)
+@pytest.mark.parametrize("kind", KINDS)
+def test_the_examples_work(bootstrap: str, kind: str, example: str) -> None:
+    run_example(example, bootstrap, kind)

@@ -1,4 +1,4 @@
-"""What the trio client must do with any cluster: the same against Barnabas and Apache Kafka.
+"""What the clients must do with any cluster: the same against Barnabas and Apache Kafka, and for each of `kinds`.
 
 Each check is an async function of the bootstrap address; it makes its own topics and groups.
 """
@@ -11,16 +11,18 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Final
 
+import anyio
 import pytest
-import trio
+from anyio.abc import TaskStatus
 
-from barnabas.client import Admin, Consumer, NewTopic, Producer
+from barnabas.client import NewTopic
 from barnabas.client.admin import TOPIC, Append, GroupDescription, Subtract
 from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.client.errors import BrokerError, ConfigurationError
 from barnabas.client.groups.committed import CommitFailed, OffsetAndMetadata
 from barnabas.client.producer.transactions import ProducerFenced, TransactionAborted
 from barnabas.protocol.errors import ErrorCode
+from tests.support.client.kinds import Admin, Cluster, Consumer, Producer
 
 Check = Callable[[str], Awaitable[None]]
 Place = tuple[str, int]
@@ -40,8 +42,9 @@ async def new_topic(bootstrap: str, *, partitions: int = PARTITIONS, records: in
     async with Admin(bootstrap) as admin:
         created = (await admin.create_topics([NewTopic(name, partitions)]))[name]
         assert not isinstance(created, BrokerError), created
+    async with Cluster(bootstrap) as cluster:
         for partition in range(partitions):
-            await admin.cluster.leader(name, partition)
+            await cluster.leader(name, partition)
     async with Producer(bootstrap) as producer:
         receipts = [
             await producer.send_soon(name, str(number).encode(), partition=number % partitions)
@@ -59,8 +62,8 @@ class Member:
         self.seen: Counter[tuple[int, int]] = Counter()
         self.owned: set[Place] = set()
         self.lost: list[frozenset[Place]] = []
-        self.changed = trio.Event()
-        self._stop = trio.CancelScope()
+        self.changed = anyio.Event()
+        self._stop = anyio.CancelScope()
         self.consumer = Consumer(
             bootstrap,
             group=group,
@@ -87,9 +90,9 @@ class Member:
 
     def _tell(self) -> None:
         self.changed.set()
-        self.changed = trio.Event()
+        self.changed = anyio.Event()
 
-    async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
+    async def run(self, task_status: TaskStatus[None] = anyio.TASK_STATUS_IGNORED) -> None:
         with self._stop:
             async with self.consumer:
                 task_status.started()
@@ -103,7 +106,7 @@ class Member:
 
     async def until(self, done: Callable[[], bool]) -> None:
         """Wait for a state of this member; every change is looked at."""
-        with trio.fail_after(PATIENCE):
+        with anyio.fail_after(PATIENCE):
             while not done():
                 await self.changed.wait()
 
@@ -115,15 +118,15 @@ async def settled(*members: Member, partitions: int = PARTITIONS) -> None:
         owned = [place for member in members for place in member.owned]
         return len(owned) == partitions == len(set(owned)) and all(member.owned for member in members)
 
-    with trio.fail_after(PATIENCE):
+    with anyio.fail_after(PATIENCE):
         while not is_settled():
-            async with trio.open_nursery() as nursery:
+            async with anyio.create_task_group() as nursery:
                 for member in members:
                     # The event of now: by the time the task runs, the change may have come and gone.
                     nursery.start_soon(_wait_and_cancel, member.changed, nursery.cancel_scope)
 
 
-async def _wait_and_cancel(changed: trio.Event, scope: trio.CancelScope) -> None:
+async def _wait_and_cancel(changed: anyio.Event, scope: anyio.CancelScope) -> None:
     await changed.wait()
     scope.cancel()
 
@@ -135,7 +138,7 @@ async def check_members_share_and_take_over(
     topic, group = await new_topic(bootstrap, records=40), unique("g")
     shared = {"group_protocol": protocol, "partition_assignment_strategy": [assignor], **settings}
     first, second = (Member(bootstrap, group, topic, **shared) for _ in range(2))
-    async with trio.open_nursery() as nursery:
+    async with anyio.create_task_group() as nursery:
         await nursery.start(first.run)
         await first.until(lambda: len(first.seen) == 40)
         await nursery.start(second.run)
@@ -167,7 +170,7 @@ async def check_committed_offsets_are_where_the_next_begins(bootstrap: str, prot
             auto_offset_reset="earliest",
             enable_auto_commit=False,
         ) as consumer:
-            with trio.fail_after(PATIENCE):
+            with anyio.fail_after(PATIENCE):
                 for _ in range(wanted):
                     read.append((await anext(consumer)).offset)
                 await consumer.commit()
@@ -181,7 +184,7 @@ async def check_a_record_in_hand_is_not_committed_by_itself(bootstrap: str) -> N
 
     async def fail_at_the_fourth() -> None:
         async with Consumer(bootstrap, group=group, topics=topic, auto_offset_reset="earliest") as consumer:
-            with trio.fail_after(PATIENCE):
+            with anyio.fail_after(PATIENCE):
                 async for record in consumer:
                     if record.offset == 3:
                         raise RuntimeError("the user's code fails")
@@ -189,7 +192,7 @@ async def check_a_record_in_hand_is_not_committed_by_itself(bootstrap: str) -> N
     with pytest.raises(RuntimeError):
         await fail_at_the_fourth()
     async with Consumer(bootstrap, group=group, topics=topic) as consumer:
-        with trio.fail_after(PATIENCE):
+        with anyio.fail_after(PATIENCE):
             assert (await anext(consumer)).offset == 3
 
 
@@ -197,7 +200,7 @@ async def check_groups_are_listed_described_and_moved(bootstrap: str, protocol: 
     """What the admin client says of a group, and how its offsets are moved once it has no members."""
     topic, group = await new_topic(bootstrap, records=8), unique("g")
     member = Member(bootstrap, group, topic, group_protocol=protocol)
-    async with Admin(bootstrap) as admin, trio.open_nursery() as nursery:
+    async with Admin(bootstrap) as admin, anyio.create_task_group() as nursery:
         await nursery.start(member.run)
         await member.until(lambda: len(member.seen) == 8)
         listed = {listing.group: listing for listing in await admin.list_groups()}
@@ -238,7 +241,7 @@ async def check_transactions_are_seen_whole_or_not_at_all(bootstrap: str) -> Non
 
 async def commits_show(bootstrap: str, topic: str, values: Counter[bytes | None]) -> None:
     """Return once read_committed sees these and no others: a commit is decided before its markers are written."""
-    with trio.fail_after(PATIENCE):
+    with anyio.fail_after(PATIENCE):
         while await values_of(bootstrap, topic, "read_committed") != values:
             pass  # each look asks the brokers
 
@@ -247,7 +250,7 @@ async def values_of(bootstrap: str, topic: str, isolation: str, *, partitions: i
     """All that a topic holds now."""
     async with Consumer(bootstrap, isolation_level=isolation) as consumer:  # type: ignore[arg-type]
         await consumer.assign({(topic, number): "earliest" for number in range(partitions)}, stop_at_end=True)
-        with trio.fail_after(PATIENCE):
+        with anyio.fail_after(PATIENCE):
             return Counter([record.value async for record in consumer])
 
 
@@ -260,7 +263,7 @@ async def check_exactly_once(bootstrap: str, protocol: GroupProtocol) -> None:
         Producer(bootstrap, transactional_id=group) as producer,
         Consumer(bootstrap, auto_offset_reset="earliest", **settings) as consumer,  # type: ignore[arg-type]
     ):
-        with trio.fail_after(PATIENCE):
+        with anyio.fail_after(PATIENCE):
             while done < 120:
                 attempts += 1
                 try:
@@ -313,7 +316,7 @@ async def check_what_does_not_fit_is_refused(bootstrap: str) -> None:
         with pytest.raises(ConfigurationError, match="no group"):
             await consumer.commit()
     async with Consumer(bootstrap, group=unique("g"), topics=topic, auto_offset_reset="none") as consumer:
-        with pytest.raises(BrokerError, match="no committed offset"), trio.fail_after(PATIENCE):
+        with pytest.raises(BrokerError, match="no committed offset"), anyio.fail_after(PATIENCE):
             await anext(consumer)
 
 
@@ -357,7 +360,7 @@ async def check_what_is_cancelled_is_neither_lost_nor_doubled(bootstrap: str) ->
     async with Producer(bootstrap) as producer:
         for number in range(150):
             value = b"%d" % number
-            with trio.move_on_after(rng.random() * 0.01):
+            with anyio.move_on_after(rng.random() * 0.01):
                 tried.append(value)
                 await producer.send(topic, value, partition=0)
                 acknowledged.add(value)
@@ -372,7 +375,7 @@ async def check_what_is_cancelled_is_neither_lost_nor_doubled(bootstrap: str) ->
             committed.add(number)
 
         for number in range(40):
-            with trio.move_on_after(rng.random() * 0.05):
+            with anyio.move_on_after(rng.random() * 0.05):
                 await transact(number)
         await transact(99)
     async with Producer(bootstrap, transactional_id=name) as producer:
@@ -422,7 +425,7 @@ async def check_a_setting_that_is_a_list_is_added_to(bootstrap: str) -> None:
 
         async def becomes(change: Append | Subtract, expected: set[str]) -> None:
             assert (await admin.alter_configs(TOPIC, {topic: {setting: change}}))[topic] is None
-            with trio.fail_after(PATIENCE):
+            with anyio.fail_after(PATIENCE):
                 while True:  # the broker that answers may hear of it a little later
                     values = (await admin.describe_configs(TOPIC, [topic]))[topic]
                     assert not isinstance(values, BrokerError)
@@ -430,7 +433,7 @@ async def check_a_setting_that_is_a_list_is_added_to(bootstrap: str) -> None:
                         each.name: set((each.value or "").split(",")) for each in values
                     }.items():
                         return
-                    await trio.sleep(0.05)
+                    await anyio.sleep(0.05)
 
         await becomes(Append("compact"), {"delete", "compact"})
         await becomes(Subtract("delete"), {"compact"})

@@ -1,10 +1,11 @@
-"""The blocking and the trio clients have the same methods, arguments and settings, and every argument has a rule."""
+"""The three kinds of client have the same methods, arguments and settings, and every argument has a rule."""
 
-from inspect import Parameter, get_annotations, signature
+from inspect import Parameter, get_annotations, isasyncgenfunction, iscoroutinefunction, signature
 
 import pytest
 
 from barnabas import client
+from barnabas.client import aio, blocking
 from barnabas.client.arguments.checked import methods_to_check
 from barnabas.client.arguments.table import SECURITY, rule_for
 from barnabas.client.blocking import clients
@@ -53,6 +54,25 @@ def test_no_blocking_method_stands_for_another_one(plain, trio):
 def test_the_settings_are_the_same(typed, trio):
     known = {*signature(trio).parameters, *SecuritySettings.__annotations__} - {"bootstrap", "security"}
     assert get_annotations(typed).keys() == known
+
+
+def test_each_client_is_there_in_all_kinds():
+    for_trio = {name for name in client.__all__ if hasattr(getattr(client, name), "__aenter__")}
+    assert for_trio == set(aio.__all__)
+    assert for_trio - {"Cluster"} == {
+        name for name in blocking.__all__ if hasattr(getattr(blocking, name), "__enter__")
+    }
+
+
+@pytest.mark.parametrize("name", aio.__all__)
+def test_the_asyncio_clients_have_the_same_methods_arguments_and_defaults(name):
+    ours, trio = getattr(aio, name), getattr(client, name)
+    assert public(ours).keys() == public(trio).keys()
+    assert shape(ours.__init__) == shape(trio.__init__)
+    for each, member in public(trio).items():
+        assert shape(getattr(ours, each)) == shape(member), each
+        assert iscoroutinefunction(getattr(ours, each)) == iscoroutinefunction(member), each
+        assert not isasyncgenfunction(member), f"{each} would run trio's code in a task of asyncio"
 
 
 ONLY_CONSTRUCTORS = [client.Cluster, SchemaSerializer, SchemaDeserializer]
