@@ -69,7 +69,8 @@ class Broker:
         parts = self._parts
         add_replica_metrics(metrics, parts.replicas)
         add_topic_metrics(metrics, parts.replicas, self._settings.int("barnabas.metrics.max.topics"))
-        add_coordinator_metrics(metrics, [parts.groups, parts.transactions.coordinators])
+        shares = parts.share_state.local.coordinators
+        add_coordinator_metrics(metrics, [parts.groups, parts.transactions.coordinators, shares])
         add_broker_metrics(metrics, parts.lifecycle, parts.cache, parts.quorum, parts.log_dirs.assignments.core)
 
     @property

@@ -17,6 +17,7 @@ from barnabas.broker.log_directories import LogDirectories
 from barnabas.broker.log_dirs.wiring import LogDirs
 from barnabas.broker.produce.schema_validation import schema_checks
 from barnabas.broker.replication.wiring import Replication
+from barnabas.broker.share_state.wiring import ShareStateParts
 from barnabas.broker.topics.auto_creation import AutoTopicCreation
 from barnabas.broker.transactions.wiring import Transactions
 from barnabas.server.authorization.setup import audit_log
@@ -44,11 +45,12 @@ class BrokerParts(BrokerContext):
         self.replication: Final = Replication(self)
         self.cleaner: Final = wire_cleanup(self)
         self.log_dirs: Final = LogDirs(self)
+        self.audit: Final = audit_log(settings, self.environment, "broker", self.image)
+        self.forwarder: Final = Forwarder(self.controller, lambda: self.rng.randbytes(16))
+        self.topic_creation: Final = AutoTopicCreation(self.forwarder, self.spawn, settings, self.cache, self.audit)
+        self.share_state: Final = ShareStateParts(self, self.topic_creation)
         self.groups: Final = wire_groups(self)
         self.late_requests: Final = LateRequests(self.groups)
         self.transactions: Final = Transactions(self, self.groups)
         self.client_metrics: Final = wire_client_metrics(self)
         self.schema_checks: Final = schema_checks(settings, environment.network, self.rng, self.spawn)
-        self.audit: Final = audit_log(settings, self.environment, "broker", self.image)
-        self.forwarder: Final = Forwarder(self.controller, lambda: self.rng.randbytes(16))
-        self.topic_creation: Final = AutoTopicCreation(self.forwarder, self.spawn, settings, self.cache, self.audit)

@@ -101,7 +101,6 @@ _OF_SHARE_GROUPS: Final = (
     "errors.deadletterqueue.auto.create.topics.enable",
     "errors.deadletterqueue.topic.name.prefix",
     "group.share.assignment.interval.ms",
-    "share.coordinator.cached.buffer.max.bytes",
 )
 _OF_TIERED_STORAGE: Final = (
     "follower.fetch.last.tiered.offset.enable",
@@ -121,6 +120,7 @@ WITHOUT_EFFECT: Final = {
     "group.streams.assignment.interval.ms": "Barnabas has no streams groups",
     **dict.fromkeys(_OF_TIERED_STORAGE, "Barnabas has no tiered storage"),
     "group.coordinator.cached.buffer.max.bytes": "the group coordinator keeps no buffer between writes",
+    "share.coordinator.cached.buffer.max.bytes": "the share coordinator keeps no buffer between writes",
     "metric.reporters": "Barnabas cannot load Java classes, and serves its metrics at /metrics",
     "log.cleaner.io.buffer.load.factor": "the cleaner's memory is set with log.cleaner.dedupe.buffer.size alone",
     "log.cleaner.io.buffer.size": "the cleaner's memory is set with log.cleaner.dedupe.buffer.size alone",

@@ -19,7 +19,7 @@ _JAVA: Final = "Barnabas cannot run Java classes, so a node with such a class do
 _NOT_TUNABLE: Final = "Barnabas does not have this tuning option"
 
 OF_NODES: Final[Mapping[str, tuple[str, ...]]] = {
-    _NO_SHARE_GROUPS: ("group.share.*", "share.*"),
+    _NO_SHARE_GROUPS: ("group.share.*",),
     _NO_STREAMS_GROUPS: ("group.streams.*",),
     _NO_TIERED_STORAGE: ("remote.*", "log.local.*", "log.remote.*"),
     _JAVA: ("*.policy.class.name", "client.quota.callback.class", "security.providers"),
@@ -41,6 +41,7 @@ OF_NODES: Final[Mapping[str, tuple[str, ...]]] = {
         "metadata.max.idle.interval.ms",
         "num.replica.alter.log.dirs.threads",
         "queued.max.requests",
+        "share.coordinator.threads",
         "socket.connection.setup.*",
     ),
 }

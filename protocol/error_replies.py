@@ -21,6 +21,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage, ResponseMessage, Struct
 
 _PARTITIONS: Final = "topics>topics name topic_id / partitions>partitions partition_index"
+_SHARE_STATES: Final = "topics>results topic_id / partitions>partitions partition"
 _RESOURCES: Final = "resources>responses resource_type resource_name"
 
 _PATHS: Final[Mapping[ApiKey, tuple[str, ...]]] = {
@@ -64,6 +65,11 @@ _PATHS: Final[Mapping[ApiKey, tuple[str, ...]]] = {
     ApiKey.DESCRIBE_PRODUCERS: ("topics>topics name / partition_indexes>partitions partition_index=",),
     ApiKey.DESCRIBE_TRANSACTIONS: ("transactional_ids>transaction_states transactional_id=",),
     ApiKey.CONSUMER_GROUP_DESCRIBE: ("group_ids>groups group_id=",),
+    ApiKey.INITIALIZE_SHARE_GROUP_STATE: (_SHARE_STATES,),
+    ApiKey.READ_SHARE_GROUP_STATE: (_SHARE_STATES,),
+    ApiKey.WRITE_SHARE_GROUP_STATE: (_SHARE_STATES,),
+    ApiKey.DELETE_SHARE_GROUP_STATE: (_SHARE_STATES,),
+    ApiKey.READ_SHARE_GROUP_STATE_SUMMARY: (_SHARE_STATES,),
     ApiKey.DESCRIBE_TOPIC_PARTITIONS: ("topics>topics name",),
     ApiKey.ALTER_REPLICA_LOG_DIRS: ("dirs> / topics>results topic_name=name / partitions>partitions partition_index=",),
 }

@@ -1,4 +1,4 @@
-"""The records of `__consumer_offsets` and `__transaction_state`, as Apache Kafka 4.4 writes and reads them.
+"""The records of the coordinators' topics, as Apache Kafka 4.4 writes and reads them.
 
 A record's key is an int16 record type followed by a message. Its value is an int16 version followed by a message of
 that version, or null for a tombstone. Each topic numbers its own types, so each has its own codec. The types come from
@@ -157,6 +157,9 @@ OFFSETS: Final = RecordCodec(
 
 TRANSACTIONS: Final = RecordCodec({0: "TransactionLog"})
 """`__transaction_state`"""
+
+SHARE_STATES: Final = RecordCodec({0: "ShareSnapshot", 1: "ShareUpdate"})
+"""`__share_group_state`"""
 
 
 def _prefix(data: Buffer, what: str) -> int:

@@ -17,14 +17,17 @@ class ShareStates(Protocol):
     gets the result once that is committed, or an error. Calls may overtake each other.
 
     A call is repeated while its coordinator moves, loads or cannot be reached. If that lasts too long, the error is
-    COORDINATOR_NOT_AVAILABLE, and a change may or may not have been made. All other errors are final, and mean that
-    nothing was changed. Every call can get UNKNOWN_TOPIC_OR_PARTITION, and INVALID_REQUEST for a negative number.
+    COORDINATOR_NOT_AVAILABLE. All other errors are final. After any error a change may have been made, by an attempt
+    whose answer was lost. Every call can get UNKNOWN_TOPIC_OR_PARTITION, and INVALID_REQUEST for a negative number.
     """
 
     def initialize(
         self, key: ShareKey, state_epoch: int, start_offset: int, then: Callable[[WireError | None], None]
     ) -> None:
-        """Create the state, or replace it with an empty one. FENCED_STATE_EPOCH if the stored epoch is higher."""
+        """Create the state, or replace it with an empty one. FENCED_STATE_EPOCH if the stored epoch is higher.
+
+        A call with the stored epoch and NO_START_OFFSET counts as a repetition, and changes nothing.
+        """
         ...
 
     def read(self, key: ShareKey, leader_epoch: int, then: Callable[[ShareState | WireError], None]) -> None:

@@ -4,14 +4,19 @@ So the start of a log never goes back, even after a crash. A leader answers Dele
 durable, and a follower reports only a durable start to its leader. If more starts move while the disk is writing, they
 share the next write.
 
+The start of `__share_group_state` moves because later snapshots have replaced the records before it. So each replica
+syncs that log first. Otherwise a power cut could take the snapshots, when the older records are already gone.
+
 DeleteRecords also waits here for the other replicas (`await_followers`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:
@@ -25,7 +30,7 @@ _RETRY_SECONDS: Final = 0.5
 
 class LogStarts:
     """See the module's text. `failed` is called if a disk fails. `call_later` takes seconds and a function. `moved`
-    is called when a log has a new start.
+    is called when a log has a new start. For `sync_then` see `LogFlusher`.
     """
 
     def __init__(
@@ -36,6 +41,7 @@ class LogStarts:
         failed: Callable[[StorageError], None],
         call_later: Callable[[float, Callable[[], None]], None],
         moved: Callable[[Partition], None],
+        sync_then: Callable[[Partition, Callable[[], None]], None],
     ) -> None:
         self._logs = logs
         self._background = background
@@ -43,6 +49,7 @@ class LogStarts:
         self._failed = failed
         self._call_later = call_later
         self._moved = moved
+        self._sync_then = sync_then
         self._wanted: dict[Partition, int] = {}
         self._waiting: list[tuple[Partition, int, Callable[[], None]]] = []
         self._writing = False
@@ -52,6 +59,12 @@ class LogStarts:
         """Let the log start at `offset`, unless it already starts later. `then` is called once this is durable and in
         effect, or the replica is closed.
         """
+        if partition.topic == SHARE_STATE_TOPIC and offset > partition.log.log_start_offset:
+            self._sync_then(partition, partial(self._move_to, partition, offset, then))
+        else:
+            self._move_to(partition, offset, then)
+
+    def _move_to(self, partition: Partition, offset: int, then: Callable[[], None]) -> None:
         log = partition.log
         if partition.error or offset <= log.log_start_offset:
             then()

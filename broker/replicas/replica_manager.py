@@ -139,7 +139,13 @@ class ReplicaManager:
         self.removals: Final = Removals(background, self.storage_failed)
         self.disk_space: Final = DiskSpace(config.min_free_bytes, clock)
         self.log_starts: Final = LogStarts(
-            logs, background, wall_clock_ms, self.storage_failed, self.call_later, self._start_moved
+            logs,
+            background,
+            wall_clock_ms,
+            self.storage_failed,
+            self.call_later,
+            self._start_moved,
+            self.flusher.sync_then,
         )
         self.by_name: Final[dict[str, dict[int, Partition]]] = {}
         self.by_id: Final[dict[bytes, dict[int, Partition]]] = {}

@@ -17,7 +17,7 @@ from barnabas.broker.channels.forwarding import Forwarder, Origin
 from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.topics.internal_topics import internal_topics
 from barnabas.metadata.image import MetadataImage
-from barnabas.metadata.topic_names import INTERNAL_TOPICS, reason_invalid
+from barnabas.metadata.topic_names import SHARE_STATE_TOPIC, reason_invalid
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.server.logging import get_logger
@@ -71,7 +71,7 @@ class AutoTopicCreation:
     def _may_create(self, name: str) -> bool:
         if reason_invalid(name) is not None or self._cache.image.topics.by_name(name) is not None:
             return False
-        return name in self._internal or name not in INTERNAL_TOPICS
+        return name != SHARE_STATE_TOPIC or self._cache.image.features.has_share_groups
 
     async def _wait_for(self, name: str, creation: _Creation | None) -> None:
         if creation is not None:

@@ -51,8 +51,8 @@ def dump(
 ) -> None:
     """Show the contents of segments, indexes, snapshots and checkpoints. Nodes may be running; nothing is changed.
 
-    Records of __consumer_offsets, __transaction_state and __cluster_metadata are decoded. Exits with 1 if something
-    is damaged.
+    Records of __consumer_offsets, __transaction_state, __share_group_state and __cluster_metadata are decoded. Exits
+    with 1 if something is damaged.
     """
     watched, damaged = is_watched(prints=True), list[Path]()
     done, total = 0, sum(file.stat().st_size for file in _all_files(paths)) if watched else 0

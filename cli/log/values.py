@@ -22,7 +22,7 @@ from barnabas.protocol.errors import MalformedMessage
 from barnabas.protocol.message import Message
 from barnabas.protocol.records.batch import ControlType, Record, control_type, end_txn_marker
 from barnabas.protocol.types import Buffer, uuid_text
-from barnabas.replicated.records import OFFSETS, TRANSACTIONS
+from barnabas.replicated.records import OFFSETS, SHARE_STATES, TRANSACTIONS
 
 Fields = dict[str, Any]
 Reader = Callable[[Record], Fields]
@@ -71,6 +71,10 @@ def _transactions(record: Record) -> Fields:
     return _coordinator(record, TRANSACTIONS.decode)
 
 
+def _share_states(record: Record) -> Fields:
+    return _coordinator(record, SHARE_STATES.decode)
+
+
 def _coordinator(record: Record, decode: Callable[[Buffer, Buffer | None], Any]) -> Fields:
     try:
         found = decode(record.key or b"", record.value)
@@ -108,6 +112,7 @@ def _metadata(record: Record) -> Fields:
 _READERS: Final[Mapping[str, Reader]] = {
     "__consumer_offsets": _offsets,
     "__transaction_state": _transactions,
+    "__share_group_state": _share_states,
     "__cluster_metadata": _metadata,
 }
 

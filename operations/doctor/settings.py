@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
 from barnabas.client.admin import TopicDescription
+from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.operations.doctor.finding import Examination, Finding, Severity
 from barnabas.operations.wording import counted, listed, named_brokers
 
@@ -17,6 +18,7 @@ _BROKER_DEFAULTS: Final = {
     "transaction.state.log.replication.factor": _ENOUGH,
 }
 """The defaults for new topics, each with its lowest safe value."""
+_SHARE_STATE_CLEANUP: Final = {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
 
 
 def check(seen: Examination) -> Iterator[Finding]:
@@ -85,6 +87,21 @@ def _internal_cleanup(seen: Examination) -> Iterator[Finding]:
                 else "it grows for ever, and coordinators take longer and longer to load it",
                 f"`barnabas topic alter {name} --config cleanup.policy=compact`",
             )
+    yield from _share_state_cleanup(seen.topic_configs.get(SHARE_STATE_TOPIC, {}))
+
+
+def _share_state_cleanup(configs: Mapping[str, str | None]) -> Iterator[Finding]:
+    wrong = [name for name, value in _SHARE_STATE_CLEANUP.items() if (configs.get(name) or value).strip() != value]
+    if wrong:
+        changes = " ".join(f"--config {name}={_SHARE_STATE_CLEANUP[name]}" for name in wrong)
+        yield Finding(
+            Severity.WARNING,
+            "internal-topic-cleanup",
+            f"topic {SHARE_STATE_TOPIC}",
+            listed([f"{name} is {configs[name]}" for name in wrong]),
+            "compaction and retention delete acknowledgements that share groups still need",
+            f"`barnabas topic alter {SHARE_STATE_TOPIC} {changes}`; the share coordinator prunes the topic itself",
+        )
 
 
 def _min_isr(seen: Examination) -> Iterator[Finding]:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import Final
 
 import msgspec
+
+from barnabas.protocol.types import parse_uuid, uuid_text
 
 NO_START_OFFSET: Final = -1
 """The group has not fetched yet. The partition's leader chooses by `share.auto.offset.reset`."""
@@ -17,6 +20,8 @@ ARCHIVING: Final = 3
 """On its way to the dead-letter topic."""
 ARCHIVED: Final = 4
 
+_INT32: Final = range(-(1 << 31), 1 << 31)
+
 
 class ShareKey(msgspec.Struct, frozen=True, order=True, gc=False):
     """Names a share partition."""
@@ -24,6 +29,18 @@ class ShareKey(msgspec.Struct, frozen=True, order=True, gc=False):
     group_id: str
     topic_id: bytes
     partition: int
+
+    def __str__(self) -> str:
+        """The key of FindCoordinator. Its hash chooses the coordinator."""
+        return f"{self.group_id}:{uuid_text(self.topic_id)}:{self.partition}"
+
+    @classmethod
+    def parse(cls, text: str) -> ShareKey:
+        """The opposite of `str`. Raises ValueError."""
+        group_id, topic_id, partition = text.rsplit(":", 2)
+        if not group_id.strip() or not re.fullmatch("[-+]?[0-9]+", partition) or int(partition) not in _INT32:
+            raise ValueError(f"not the key of a share partition: {text!r}")
+        return cls(group_id, parse_uuid(topic_id), int(partition))
 
 
 class StateBatch(msgspec.Struct, frozen=True, gc=False):

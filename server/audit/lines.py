@@ -81,9 +81,12 @@ SOMETIMES_ACTS: Final[Mapping[ApiKey, Callable[[Request[Any]], bool]]] = {
         not each.member_id or "admin" in (each.reason or "") for each in request.body.members
     ),
     ApiKey.WRITE_TXN_MARKERS: lambda request: not _is_from_broker(request),
+    ApiKey.INITIALIZE_SHARE_GROUP_STATE: lambda request: not _is_from_broker(request),
+    ApiKey.WRITE_SHARE_GROUP_STATE: lambda request: not _is_from_broker(request),
+    ApiKey.DELETE_SHARE_GROUP_STATE: lambda request: not _is_from_broker(request),
 }
 """The APIs that both programs and administrators use, and how to tell that an administrator removes members from a
-group or aborts a transaction.
+group, aborts a transaction, or changes the state of a share partition by hand.
 """
 
 MOST_CHARACTERS: Final = 400_000

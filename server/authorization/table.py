@@ -113,6 +113,12 @@ ON_BROKERS: Final[Mapping[ApiKey, Sequence[Need]]] = {
     ],
     ApiKey.LIST_TRANSACTIONS: [Shown(TRANSACTIONAL_ID, "transaction_states/transactional_id")],
     ApiKey.DESCRIBE_PRODUCERS: [Each(READ, TOPIC, "topics/name")],
+    # From brokers to share coordinators
+    ApiKey.INITIALIZE_SHARE_GROUP_STATE: [NODE],
+    ApiKey.READ_SHARE_GROUP_STATE: [NODE],
+    ApiKey.WRITE_SHARE_GROUP_STATE: [NODE],
+    ApiKey.DELETE_SHARE_GROUP_STATE: [NODE],
+    ApiKey.READ_SHARE_GROUP_STATE_SUMMARY: [NODE],
 }
 
 ON_CONTROLLERS: Final[Mapping[ApiKey, Sequence[Need]]] = {

@@ -119,6 +119,12 @@ APIS: Final[Mapping[ApiKey, Served]] = {
     ApiKey.DESCRIBE_TRANSACTIONS: Served("transactions.describe_transactions"),
     ApiKey.LIST_TRANSACTIONS: Served("transactions.list_transactions"),
     ApiKey.DESCRIBE_PRODUCERS: Served("records.describe_producers"),
+    # From brokers to share coordinators
+    ApiKey.INITIALIZE_SHARE_GROUP_STATE: Served("share_state"),
+    ApiKey.READ_SHARE_GROUP_STATE: Served("share_state"),
+    ApiKey.WRITE_SHARE_GROUP_STATE: Served("share_state"),
+    ApiKey.DELETE_SHARE_GROUP_STATE: Served("share_state"),
+    ApiKey.READ_SHARE_GROUP_STATE_SUMMARY: Served("share_state"),
     # From brokers and controllers to the active controller
     ApiKey.ENVELOPE: Served(controller="envelope"),
     ApiKey.BROKER_REGISTRATION: _decided("brokers.registration"),

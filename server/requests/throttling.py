@@ -22,6 +22,16 @@ if TYPE_CHECKING:
     from barnabas.server.requests.connection import Connection
 
 _LONGEST_MS: Final = 2**31 - 1
+_OF_NODES: Final = frozenset(
+    {
+        ApiKey.WRITE_TXN_MARKERS,
+        ApiKey.INITIALIZE_SHARE_GROUP_STATE,
+        ApiKey.READ_SHARE_GROUP_STATE,
+        ApiKey.WRITE_SHARE_GROUP_STATE,
+        ApiKey.DELETE_SHARE_GROUP_STATE,
+        ApiKey.READ_SHARE_GROUP_STATE_SUMMARY,
+    }
+)
 
 
 class Charged(Protocol):
@@ -107,4 +117,4 @@ def _is_from_node(request: Charged) -> bool:
     body, key = request.body, request.header.api_key
     if key == ApiKey.FETCH:
         return bool(max(body.replica_id, body.replica_state.replica_id) >= 0)
-    return key == ApiKey.WRITE_TXN_MARKERS or bool(key == ApiKey.OFFSET_FOR_LEADER_EPOCH and body.replica_id >= 0)
+    return key in _OF_NODES or bool(key == ApiKey.OFFSET_FOR_LEADER_EPOCH and body.replica_id >= 0)

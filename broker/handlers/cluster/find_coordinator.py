@@ -1,15 +1,14 @@
-"""FindCoordinator (v0–v6): which broker coordinates a group, a transactional id or a share group.
+"""FindCoordinator (v0–v6): which broker coordinates a group, a transactional id or a share partition.
 
-v1: kinds of keys. v4: several keys at once. v6: share groups.
+v1: kinds of keys. v4: several keys at once. v6: share partitions.
 
 The answer is the leader of the key's partition in the coordinators' topic. The first request of a kind creates this
 topic. If the topic or its leader is missing, the answer waits a moment, because after an error the client would wait
-even longer. Share groups have no coordinator yet, and clients are told to try again.
+even longer.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Mapping
 from enum import IntEnum
 from typing import TYPE_CHECKING, Final, Protocol
@@ -27,10 +26,9 @@ if TYPE_CHECKING:
     from barnabas.broker.topics.auto_creation import AutoTopicCreation
     from barnabas.metadata.image import MetadataImage
 
-_SHARE_KEY: Final = re.compile(r".+:[A-Za-z0-9_-]{22}:[0-9]+", re.DOTALL)
-"""Group, topic id and partition."""
 _WAIT_SECONDS: Final = 1.0
 _FIRST_VERSION_OF_MANY: Final = 4
+_FIRST_VERSION_OF_SHARES: Final = 6
 
 
 class CoordinatorType(IntEnum):
@@ -47,7 +45,9 @@ class CoordinatorLookup(Protocol):
     @property
     def topic(self) -> str: ...
 
-    def partition_for(self, key: str) -> int: ...
+    def partition_for(self, key: str) -> int:
+        """Raises ValueError if the key is malformed."""
+        ...
 
 
 Found = Node | ErrorCode
@@ -58,6 +58,7 @@ def make_handler(parts: BrokerParts) -> Handler:
     kinds: dict[CoordinatorType, CoordinatorLookup] = {
         CoordinatorType.GROUP: parts.groups,
         CoordinatorType.TRANSACTION: parts.transactions.coordinators,
+        CoordinatorType.SHARE: parts.share_state.local,
     }
     return FindCoordinatorHandler(
         parts.cache, kinds, parts.topic_creation, parts.spawn, parts.replication.lost_leaders, parts.relay.turns_away
@@ -92,7 +93,7 @@ class FindCoordinatorHandler:
         if self._turns_away(request):
             return
         found = self._find_all(request)
-        if ErrorCode.COORDINATOR_NOT_AVAILABLE in found.values() and self._lookup(request.body) is not None:
+        if ErrorCode.COORDINATOR_NOT_AVAILABLE in found.values():
             self._spawn(self._answer_soon, request)
         else:
             request.reply(response(request.body, request.version, found))
@@ -118,14 +119,18 @@ class FindCoordinatorHandler:
         body, version = request.body, request.version
         keys = [body.key] if version < _FIRST_VERSION_OF_MANY else body.coordinator_keys
         lookup = self._lookup(body)
-        if lookup is None:
-            return {key: _error_without_kind(body.key_type, key, version) for key in keys}
+        if lookup is None or (body.key_type == CoordinatorType.SHARE and version < _FIRST_VERSION_OF_SHARES):
+            return dict.fromkeys(keys, ErrorCode.INVALID_REQUEST)
         view = self._cache.view(request.connection.listener)
         return {key: self._find(lookup, key, view) for key in keys}
 
     def _find(self, lookup: CoordinatorLookup, key: str, view: ListenerView) -> Found:
+        try:
+            index = lookup.partition_for(key)
+        except ValueError:
+            return ErrorCode.INVALID_REQUEST
         topic = self._cache.image.topics.by_name(lookup.topic)
-        partition = None if topic is None else topic.partitions.get(lookup.partition_for(key))
+        partition = None if topic is None else topic.partitions.get(index)
         if partition is None or partition.leader in self._lost_leaders() or not self._cache.is_current:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE
         return view.live_node(partition.leader) or ErrorCode.COORDINATOR_NOT_AVAILABLE
@@ -157,11 +162,3 @@ def _address(place: Found) -> tuple[int, str, int]:
     if isinstance(place, ErrorCode):
         return NO_NODE, "", -1
     return place.id, place.host, place.port
-
-
-def _error_without_kind(key_type: int, key: str, version: int) -> ErrorCode:
-    if key_type in (CoordinatorType.GROUP, CoordinatorType.TRANSACTION):
-        return ErrorCode.COORDINATOR_NOT_AVAILABLE
-    if key_type == CoordinatorType.SHARE and version >= 6 and _SHARE_KEY.fullmatch(key):
-        return ErrorCode.COORDINATOR_NOT_AVAILABLE
-    return ErrorCode.INVALID_REQUEST

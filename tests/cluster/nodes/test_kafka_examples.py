@@ -25,8 +25,6 @@ pytestmark = pytest.mark.cluster
 WITHOUT_EFFECT = {
     "num.io.threads",
     "num.network.threads",
-    "share.coordinator.state.topic.min.isr",
-    "share.coordinator.state.topic.replication.factor",
     "socket.receive.buffer.bytes",
     "socket.send.buffer.bytes",
 }

@@ -14,6 +14,7 @@ from barnabas.metadata.records import BrokerRegistrationChangeRecord, FencingCha
 from barnabas.protocol import codec
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
+from barnabas.replicated.share_state.values import ShareKey
 from tests.support.nodes.metadata_images import ImageSource, broker, topic
 
 OFFSETS = "__consumer_offsets"
@@ -27,6 +28,13 @@ class Groups:
 
     def partition_for(self, key: str) -> int:
         return len(key)
+
+
+class Shares:
+    topic = "__share_group_state"
+
+    def partition_for(self, key: str) -> int:
+        return ShareKey.parse(key).partition
 
 
 class Creation:
@@ -62,7 +70,7 @@ class House:
     def __init__(self, nursery: trio.Nursery, source: ImageSource, *leaders: int) -> None:
         self.source, self.creation = source, Creation(source, *leaders)
         self.lost_leaders: frozenset[int] = frozenset()
-        kinds: dict[CoordinatorType, Any] = {CoordinatorType.GROUP: Groups()}
+        kinds: dict[CoordinatorType, Any] = {CoordinatorType.GROUP: Groups(), CoordinatorType.SHARE: Shares()}
         self.handler = FindCoordinatorHandler(
             source.cache, kinds, cast("Any", self.creation), nursery.start_soon, lambda: self.lost_leaders
         )
@@ -146,16 +154,15 @@ async def test_a_fenced_broker_coordinates_nothing(autojump_clock: MockClock) ->
     assert answer.coordinators[0].error_code == NOT_AVAILABLE
 
 
-async def test_a_kind_without_coordinators_is_answered_at_once(autojump_clock: MockClock) -> None:
+async def test_a_malformed_key_or_an_unknown_kind_is_refused_at_once(autojump_clock: MockClock) -> None:
     async with trio.open_nursery() as nursery:
         house = House(nursery, with_topic(1, 2))
         for version, key_type, key, error in [
-            (6, 1, "x", NOT_AVAILABLE),
-            (6, 2, "g:AAAAAAAAAAAAAAAAAAAAAQ:0", NOT_AVAILABLE),
             (5, 2, "g:AAAAAAAAAAAAAAAAAAAAAQ:0", ErrorCode.INVALID_REQUEST),
             (6, 2, "g", ErrorCode.INVALID_REQUEST),
             (6, 2, ":AAAAAAAAAAAAAAAAAAAAAQ:0", ErrorCode.INVALID_REQUEST),
             (6, 2, "g:AAAAAAAAAAAAAAAAAAAAAQ:x", ErrorCode.INVALID_REQUEST),
+            (6, 2, "g:AAAAAAAAAAAAAAAAAAAAAQ:2147483648", ErrorCode.INVALID_REQUEST),
             (6, 3, "g", ErrorCode.INVALID_REQUEST),
             (6, -1, "g", ErrorCode.INVALID_REQUEST),
         ]:

@@ -13,6 +13,8 @@ from barnabas.broker.channels.controller_channel import ControllerUnavailable
 from barnabas.broker.channels.forwarding import Origin
 from barnabas.broker.handlers.cluster.metadata import MetadataHandler
 from barnabas.broker.topics.auto_creation import AutoTopicCreation
+from barnabas.broker.topics.internal_topics import internal_topics
+from barnabas.metadata.records import FeatureLevelRecord
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.framing import RequestHeader
 from barnabas.protocol.message import RequestMessage, ResponseMessage
@@ -172,3 +174,38 @@ async def test_internal_topics_get_the_configuration_of_their_coordinators(autoj
         "unclean.leader.election.enable": "false",
     }
     assert house.controller.origins[0].client_id == "broker-1"
+
+
+async def test_the_share_coordinators_topic_is_created_once_the_cluster_has_share_groups(autojump_clock):
+    async with trio.open_nursery() as nursery:
+        house = House(nursery)
+        house.source.replay(FeatureLevelRecord("share.version", 1))
+        await house.creation.create(["__share_group_state"])
+    assert house.controller.created == [("__share_group_state", 50, 3)]
+    assert {config.name: config.value for config in house.controller.asked[0].topics[0].configs} == {
+        "cleanup.policy": "delete",
+        "compression.type": "producer",
+        "min.insync.replicas": "2",
+        "retention.bytes": "-1",
+        "retention.ms": "-1",
+        "segment.bytes": "104857600",
+    }
+
+
+OF_OFFSETS, OWN = "offsets.topic.replication.factor", "share.coordinator.state.topic.replication.factor"
+
+
+@pytest.mark.parametrize(
+    ("given", "replicas", "in_sync"),
+    [
+        ({OF_OFFSETS: 1}, 1, "1"),
+        ({OF_OFFSETS: 2, "transaction.state.log.min.isr": 1}, 2, "1"),
+        ({OF_OFFSETS: 2, "transaction.state.log.min.isr": 1, "share.coordinator.state.topic.min.isr": 2}, 2, "2"),
+        ({OF_OFFSETS: 5, "transaction.state.log.min.isr": 1}, 3, "2"),
+        ({OF_OFFSETS: 1, OWN: 3}, 3, "2"),
+    ],
+)
+def test_the_share_coordinators_topic_fits_a_small_cluster_that_was_set_up_without_it(given, replicas, in_sync):
+    made = internal_topics(Settings.of(given))["__share_group_state"]
+    configs = {config.name: config.value for config in made.configs}
+    assert (made.replication_factor, configs["min.insync.replicas"]) == (replicas, in_sync)

@@ -1,0 +1,43 @@
+"""InitializeShareGroupState, ReadShareGroupState, WriteShareGroupState, DeleteShareGroupState and
+ReadShareGroupStateSummary: what brokers ask of a share coordinator.
+
+Each partition goes to its own shard, and the answer comes when all have theirs. As in Kafka, a request gets no results
+if its group id is empty or one of its topics has no partitions. If a partition is named twice, both entries are carried
+out, and the result is that of the second.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from barnabas.broker.parts import BrokerParts
+from barnabas.broker.share_state import wire
+from barnabas.server.requests.dispatch import Handler, Request
+
+if TYPE_CHECKING:
+    from barnabas.broker.share_state.client import Local
+    from barnabas.replicated.share_state.calls import Outcome
+
+
+def make_handler(parts: BrokerParts) -> Handler:
+    return partial(handle, parts.share_state.local)
+
+
+def handle(local: Local, request: Request[Any]) -> None:
+    body = request.body
+    calls = wire.calls_in(body) if body.group_id and all(topic.partitions for topic in body.topics) else []
+    outcomes: dict[int, Outcome] = {}
+
+    def reply_if_complete() -> None:
+        if len(outcomes) == len(calls):
+            by_key = {call.key: outcomes[number] for number, call in enumerate(calls)}
+            request.reply(wire.response_for(body.API_KEY, by_key))
+
+    def answered(number: int, outcome: Outcome) -> None:
+        outcomes[number] = outcome
+        reply_if_complete()
+
+    reply_if_complete()
+    for number, call in enumerate(calls):
+        local.submit(call, partial(answered, number))
