@@ -14,9 +14,9 @@ from typing import Any
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from bench import turns
-from bench.clients.programs import BATCH, PARTITIONS, PRODUCE, messages
+from bench.clients.programs import ASYNCIO, BATCH, PARTITIONS, PRODUCE, messages
 from bench.report.results import Figures
-from bench.report.tables import OUR_CLIENT
+from bench.report.tables import OUR_CLIENT, RIVAL_CLIENT
 from bench.servers.cluster import Cluster, started
 from bench.servers.contenders import PURE, Contender
 from bench.servers.tls import client
@@ -39,7 +39,7 @@ def python_clients(ours: Sequence[Contender]) -> dict[str, Figures]:
     """The figures by client. `ours` is Barnabas, and perhaps Barnabas without its compiled module."""
     players = [_Player(PURE if each.name == PURE else OUR_CLIENT, OUR_CLIENT, each.environment) for each in ours]
     players += [_Player(library, library) for library in PRODUCE if library != OUR_CLIENT]
-    found: dict[str, Figures] = {player.column: {} for player in players}
+    found: dict[str, Figures] = {player.column: {} for player in players if player.column != ASYNCIO}
     with started(ours[0], 1, SETTINGS) as cluster:
         _fill(cluster, "stored")
         for title, action, number in (
@@ -57,8 +57,11 @@ def python_clients(ours: Sequence[Contender]) -> dict[str, Figures]:
                 else:
                     answer = _produce(player, action, cluster, f"{action}.{number}.{turn}", number)
                 answers[player.column].append(answer)
+            on_asyncio = answers.pop(ASYNCIO)
             for column, of_one in answers.items():
                 found[column] |= _figures(title, of_one)
+            found[OUR_CLIENT] |= _figures(f"{title}, asyncio", on_asyncio)
+            found[RIVAL_CLIENT] |= _figures(f"{title}, asyncio", answers[RIVAL_CLIENT])
     return found
 
 
@@ -100,7 +103,8 @@ def _run(player: _Player, action: str, cluster: Cluster, topic: str, number: int
 def _figures(title: str, answers: Sequence[Any]) -> Figures:
     if "times_ms" in answers[0]:
         cuts = statistics.quantiles([each for answer in answers for each in answer["times_ms"]], n=100)
-        return {f"{title}: p50, ms": cuts[49], f"{title}: p99, ms": cuts[98]}
+        cpu = statistics.median(each["cpu_seconds_each"] for each in answers) * 1e6
+        return {f"{title}: CPU a record, µs": cpu, f"{title}: p50, ms": cuts[49], f"{title}: p99, ms": cuts[98]}
     return {
         f"{title}: CPU a record, µs": statistics.median(each["cpu_seconds"] / each["records"] for each in answers)
         * 1e6,

@@ -14,10 +14,12 @@ import json
 import sys
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from bench.workloads.records import HEADERS, keyed
 
+ASYNCIO = "barnabas.client.aio"
 PARTITIONS = 3
 LINGER_MS = 5
 BATCH = 1 << 17
@@ -54,6 +56,7 @@ class Stopwatch:
         self._times: list[float] = []
         self._began = time.perf_counter()
         self._until = self._began + ONE_SECONDS
+        self._cpu: list[float] = []
 
     @property
     def goes_on(self) -> bool:
@@ -62,23 +65,38 @@ class Stopwatch:
     def lap(self) -> None:
         now = time.perf_counter()
         self._times.append((now - self._began) * 1000)
+        self._cpu.append(time.process_time())
         self._began = now
 
     def read(self) -> dict[str, Any]:
-        return {"times_ms": self._times[len(self._times) // 4 :]}
+        times, cpu = self._times[len(self._times) // 4 :], self._cpu[len(self._cpu) // 4 :]
+        return {"times_ms": times, "cpu_seconds_each": (cpu[-1] - cpu[0]) / (len(cpu) - 1)}
 
 
 # -- ours --------------------------------------------------------------------------------------------------------
 
 
-def our_produce(bootstrap: str, topic: str, size: int) -> dict[str, Any]:
+def _ours(on_asyncio: bool) -> tuple[Any, Callable[[Callable[[], Any]], dict[str, Any]]]:
+    """The module with the clients, and the function that runs a program for them."""
+    if on_asyncio:
+        import asyncio
+
+        from barnabas.client import aio
+
+        return aio, lambda run: asyncio.run(run())
     import trio
 
-    from barnabas.client import Producer
+    from barnabas import client
+
+    return client, trio.run
+
+
+def our_produce(bootstrap: str, topic: str, size: int, *, on_asyncio: bool = False) -> dict[str, Any]:
+    ours, start = _ours(on_asyncio)
 
     async def run() -> dict[str, Any]:
         chunk, sent = messages(size), 0
-        async with Producer(bootstrap, linger=LINGER_MS / 1000, batch_size=BATCH) as producer:
+        async with ours.Producer(bootstrap, linger=LINGER_MS / 1000, batch_size=BATCH) as producer:
             await producer.send(topic, b"first")
             meter = Meter()
             while meter.seconds < SECONDS:
@@ -89,16 +107,14 @@ def our_produce(bootstrap: str, topic: str, size: int) -> dict[str, Any]:
             await receipt.wait()
             return meter.read(sent)
 
-    return trio.run(run)
+    return start(run)
 
 
-def our_consume(bootstrap: str, topic: str, total: int, *, each: bool) -> dict[str, Any]:
-    import trio
-
-    from barnabas.client import Consumer
+def our_consume(bootstrap: str, topic: str, total: int, *, each: bool, on_asyncio: bool = False) -> dict[str, Any]:
+    ours, start = _ours(on_asyncio)
 
     async def run() -> dict[str, Any]:
-        async with Consumer(bootstrap) as consumer:
+        async with ours.Consumer(bootstrap) as consumer:
             await consumer.assign({(topic, number): "earliest" for number in range(PARTITIONS)})
             await anext(consumer)
             meter, seen, size = Meter(), 1, 0
@@ -117,25 +133,22 @@ def our_consume(bootstrap: str, topic: str, total: int, *, each: bool) -> dict[s
                         break
             return meter.read(seen)
 
-    return trio.run(run)
+    return start(run)
 
 
-def our_one_at_a_time(bootstrap: str, topic: str, size: int) -> dict[str, Any]:
-    import trio
-
-    from barnabas.client import Producer
-
+def our_one_at_a_time(bootstrap: str, topic: str, size: int, *, on_asyncio: bool = False) -> dict[str, Any]:
+    ours, start = _ours(on_asyncio)
     key, value = messages(size)[0]
 
     async def run() -> dict[str, Any]:
-        async with Producer(bootstrap, linger=0) as producer:
+        async with ours.Producer(bootstrap, linger=0) as producer:
             watch = Stopwatch()
             while watch.goes_on:
                 await producer.send(topic, value, key=key, headers=HEADERS)
                 watch.lap()
         return watch.read()
 
-    return trio.run(run)
+    return start(run)
 
 
 # -- aiokafka ----------------------------------------------------------------------------------------------------
@@ -355,18 +368,21 @@ def _flush(producer: Any) -> None:
 
 PRODUCE: dict[str, Callable[[str, str, int], dict[str, Any]]] = {
     "barnabas.client": our_produce,
+    ASYNCIO: partial(our_produce, on_asyncio=True),
     "aiokafka": aiokafka_produce,
     "kafka-python": kafka_python_produce,
     "confluent-kafka": confluent_produce,
 }
 CONSUME: dict[str, Callable[..., dict[str, Any]]] = {
     "barnabas.client": our_consume,
+    ASYNCIO: partial(our_consume, on_asyncio=True),
     "aiokafka": aiokafka_consume,
     "kafka-python": kafka_python_consume,
     "confluent-kafka": confluent_consume,
 }
 ONE_AT_A_TIME: dict[str, Callable[[str, str, int], dict[str, Any]]] = {
     "barnabas.client": our_one_at_a_time,
+    ASYNCIO: partial(our_one_at_a_time, on_asyncio=True),
     "aiokafka": aiokafka_one_at_a_time,
     "kafka-python": kafka_python_one_at_a_time,
     "confluent-kafka": confluent_one_at_a_time,

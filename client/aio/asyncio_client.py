@@ -9,6 +9,7 @@ itself, but it may await other methods.
 from __future__ import annotations
 
 import asyncio
+import logging
 import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Mapping
 from functools import partial, wraps
@@ -22,6 +23,7 @@ from barnabas.client.errors import ClientClosed, ConfigurationError
 from barnabas.client.guest.calls import Call, call
 from barnabas.client.guest.waiting import Latch, in_trio
 
+_log: Final = logging.getLogger("barnabas.client")
 Method = Callable[..., Awaitable[Any]]
 
 
@@ -107,6 +109,8 @@ class AsyncioClient:
     method that undoes the call. It runs in trio, and gets the result or the error.
     """
     _block: _Block | None = None
+    _reader: asyncio.Task[Any] | None = None
+    """The task that last asked for records."""
 
     def __init_subclass__(cls, in_callers_task: Collection[str] = (), **others: Any) -> None:
         super().__init_subclass__(**others)
@@ -139,15 +143,19 @@ class AsyncioClient:
         if (block := self._block) is None:
             return
         self._check_loop(block)
+        if error is None and self._reader is not None and not _has_finished(self._reader):
+            error = ClientClosed("the task that reads records has not finished its last one")
         try:
             await block.close(error)
         finally:
-            self._block = None
+            self._block = self._reader = None
 
     async def _call(self, ask: Callable[[], Awaitable[Any]], take_back: Method | None = None) -> Any:
         """Await a function of trio from asyncio."""
         if (block := self._block) is not None:
             self._check_loop(block)
+            if take_back is not None and hasattr(self, "__anext__"):
+                self._reader = asyncio.current_task()
         try:
             return await call(ask, None if take_back is None else partial(take_back, self))
         except ClientClosed as closed:
@@ -165,6 +173,21 @@ class AsyncioClient:
         def __enter__(self) -> NoReturn:
             name = type(self).__name__
             raise TypeError(f"this {name} needs `async with`: for plain code, use barnabas.client.blocking")
+
+
+def _has_finished(reader: asyncio.Task[Any]) -> bool:
+    """A service often reads in one task, cancels it, and closes the consumer in another. That block ends without an
+    error, but the record in hand may be half done.
+    """
+    if reader.cancelling() or reader.cancelled():
+        return False
+    if not reader.done():
+        return reader is asyncio.current_task()
+    error = reader.exception()
+    if error is not None and not isinstance(error, StopAsyncIteration):  # asyncio will not log it any more
+        _log.warning("the task that read records has failed, so its last record is not committed", exc_info=error)
+        return False
+    return True
 
 
 def _crossing(method: Method, take_back: Method | None) -> Method:
