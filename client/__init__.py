@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from barnabas.client.consumer.consumer import Consumer as Consumer
     from barnabas.client.consumer.fetcher import ConsumerRecord as ConsumerRecord
     from barnabas.client.deserializer import UndecodableRecord as UndecodableRecord
+    from barnabas.client.errors import AssignorFailed as AssignorFailed
     from barnabas.client.errors import AuthenticationFailed as AuthenticationFailed
     from barnabas.client.errors import BrokerError as BrokerError
     from barnabas.client.errors import ClientClosed as ClientClosed
@@ -34,8 +35,14 @@ if TYPE_CHECKING:
     from barnabas.client.errors import SerializationError as SerializationError
     from barnabas.client.errors import TimedOut as TimedOut
     from barnabas.client.errors import UnreadableRecords as UnreadableRecords
+    from barnabas.client.groups.assignor import Assignor as Assignor
+    from barnabas.client.groups.assignor import MemberAssignment as MemberAssignment
+    from barnabas.client.groups.assignor import MemberSubscription as MemberSubscription
     from barnabas.client.groups.committed import CommitFailed as CommitFailed
     from barnabas.client.groups.committed import OffsetAndMetadata as OffsetAndMetadata
+    from barnabas.client.groups.membership import GroupMembership as GroupMembership
+    from barnabas.client.groups.membership_types import GroupAssignment as GroupAssignment
+    from barnabas.client.groups.membership_types import JoinedMember as JoinedMember
     from barnabas.client.producer.producer import Producer as Producer
     from barnabas.client.producer.receipts import RecordMetadata as RecordMetadata
     from barnabas.client.producer.transactions import ProducerFenced as ProducerFenced
@@ -49,6 +56,8 @@ _HOMES: Final = {
     "AclPermission": "admin.acls",
     "AclResource": "admin.acls",
     "Admin": "admin.admin",
+    "Assignor": "groups.assignor",
+    "AssignorFailed": "errors",
     "AuthenticationFailed": "errors",
     "BrokerError": "errors",
     "ClientClosed": "errors",
@@ -58,7 +67,12 @@ _HOMES: Final = {
     "ConfigurationError": "errors",
     "Consumer": "consumer.consumer",
     "ConsumerRecord": "consumer.fetcher",
+    "GroupAssignment": "groups.membership_types",
+    "GroupMembership": "groups.membership",
+    "JoinedMember": "groups.membership_types",
     "LogTruncated": "errors",
+    "MemberAssignment": "groups.assignor",
+    "MemberSubscription": "groups.assignor",
     "NewTopic": "admin_types",
     "NoBrokersAvailable": "errors",
     "NoRegistryAvailable": "errors",

@@ -40,9 +40,12 @@ class CoordinatorKind(IntEnum):
 class Coordinator:
     """See the module's text."""
 
-    def __init__(self, cluster: Cluster, kind: CoordinatorKind, key: str, *, shares_connection: bool = False) -> None:
+    def __init__(
+        self, cluster: Cluster, kind: CoordinatorKind, key: str, *, shares_connection: bool = False, lane: str = ""
+    ) -> None:
+        """Each `lane` of a key has a connection of its own."""
         self._cluster: Final = cluster
-        self._purpose: Final = "" if shares_connection else f"{kind.name.lower()} {key}"
+        self._purpose: Final = "" if shares_connection else f"{lane} {kind.name.lower()} {key}".lstrip()
         self._kind: Final = kind
         self._key: Final = key
         self._node: Node | None = None

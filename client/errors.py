@@ -17,6 +17,7 @@ class ClientError(Exception):
         """The same error for another task. Several tasks may wait for the same failed operation."""
         twin = type(self).__new__(type(self), *self.args)
         twin.__dict__.update(self.__dict__)
+        twin.__cause__ = self.__cause__
         return twin
 
     def __reduce__(self) -> tuple[object, ...]:
@@ -92,6 +93,13 @@ class LogTruncated(ClientError):
         super().__init__(
             f"{topic}-{partition}: records from offset {end} to {offset - 1} were read before, and are lost now"
         )
+
+
+class AssignorFailed(ClientError):
+    """Your assignor, or a function of a `GroupMembership`, raised an error or returned nonsense.
+
+    The member has left its group, and the other members go on without it.
+    """
 
 
 class ClientClosed(ClientError):

@@ -3,10 +3,10 @@
 Each is its trio client, which runs in asyncio's thread as a guest. It adds no rules.
 """
 
-from barnabas.client.aio.clients import Admin, Cluster, Consumer, Producer
+from barnabas.client.aio.clients import Admin, Cluster, Consumer, GroupMembership, Producer
 from barnabas.client.groups.committed import OffsetAndMetadata as OffsetAndMetadata
 from barnabas.client.positions import ConsumerRecord as ConsumerRecord
 from barnabas.client.producer.receipts import Receipt as Receipt
 from barnabas.client.producer.receipts import RecordMetadata as RecordMetadata
 
-__all__ = ["Admin", "Cluster", "Consumer", "Producer"]
+__all__ = ["Admin", "Cluster", "Consumer", "GroupMembership", "Producer"]

@@ -11,6 +11,8 @@ from barnabas.client.cluster import Cluster as TrioCluster
 from barnabas.client.consumer.consumer import Consumer as TrioConsumer
 from barnabas.client.deserializer import UndecodableRecord
 from barnabas.client.errors import ClientError, ConfigurationError
+from barnabas.client.groups.membership import GroupMembership as TrioMembership
+from barnabas.client.groups.membership_types import GroupAssignment
 from barnabas.client.guest.waiting import Latch, in_trio
 from barnabas.client.positions import ConsumerRecord, K, V
 from barnabas.client.producer import producer
@@ -71,3 +73,13 @@ class Consumer(AsyncioClient, TrioConsumer[K, V]):
             self._seek(place, starts[place])
 
     _take_back: ClassVar = dict.fromkeys(("next_batch", "read"), _return_unheard)
+
+
+class GroupMembership(AsyncioClient, TrioMembership):
+    """`barnabas.client.GroupMembership` for asyncio."""
+
+    async def _return_unheard(self, outcome: object) -> None:
+        if isinstance(outcome, GroupAssignment) and self._unread is None:
+            self._unread = outcome
+
+    _take_back: ClassVar = {"next_assignment": _return_unheard}

@@ -134,6 +134,35 @@ def subscription(value: Any, name: str) -> Any:
     return names
 
 
+def _assignor(value: Any, name: str) -> Any:
+    if isinstance(value, type):
+        raise ConfigurationError(f"{name} is the class {value.__name__}: create one, as in {value.__name__}()")
+    if not isinstance(value, str):
+        if not hasattr(value, "assign"):
+            raise wrong(value, name, "an assignor's name or an Assignor")
+        if not isinstance(its_name := getattr(value, "name", None), str) or not its_name:
+            raise ConfigurationError(f'the assignor {type(value).__name__} needs a name: set name = "..." in its class')
+    return value
+
+
+strategy: Final = several(_assignor)
+
+
+def metadata_by_protocol(value: Any, name: str) -> dict[str, bytes]:
+    """Bytes for each of one or more protocols."""
+    if not isinstance(value, Mapping) or not value:
+        raise wrong(value, name, 'a dict with one or more protocols, such as {"default": b""}')
+    for protocol, data in value.items():
+        if not isinstance(data, bytes | bytearray | memoryview):
+            raise wrong(data, f"{name}[{protocol!r}]", "bytes")
+    return {text(protocol, f"each key of {name}"): bytes(data) for protocol, data in value.items()}
+
+
+def protocols(value: Any, name: str) -> Any:
+    """The same, or a function that returns it."""
+    return value if callable(value) else metadata_by_protocol(value, name)
+
+
 def codec(value: Any, name: str) -> Any:
     """A serializer or a deserializer, as its name says."""
     kind = RecordDeserializer if name.endswith("deserializer") else TopicSerializer

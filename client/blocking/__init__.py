@@ -4,8 +4,9 @@ Each runs its trio client in a thread of its own, and adds no rules.
 """
 
 from barnabas.client.blocking.clients import Admin, Consumer, Producer, Receipt
+from barnabas.client.blocking.membership import GroupMembership
 from barnabas.client.groups.committed import OffsetAndMetadata as OffsetAndMetadata
 from barnabas.client.positions import ConsumerRecord as ConsumerRecord
 from barnabas.client.producer.receipts import RecordMetadata as RecordMetadata
 
-__all__ = ["Admin", "Consumer", "Producer", "Receipt"]
+__all__ = ["Admin", "Consumer", "GroupMembership", "Producer", "Receipt"]

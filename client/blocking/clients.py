@@ -14,7 +14,6 @@ import sys
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import partial, wraps
-from inspect import isawaitable, iscoroutinefunction
 from multiprocessing import parent_process, util
 from typing import TYPE_CHECKING, Any, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, Unpack
 
@@ -23,6 +22,7 @@ import trio
 from barnabas.client.admin.admin import Admin as AsyncAdmin
 from barnabas.client.arguments import nouns
 from barnabas.client.arguments.rules import wrong
+from barnabas.client.blocking.callbacks import in_threads
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
 from barnabas.client.blocking.outbox import Outbox, Parcel
 from barnabas.client.consumer.consumer import Consumer as AsyncConsumer
@@ -313,14 +313,11 @@ async def _nothing(_: object) -> None:
 class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
     """Takes the arguments of `barnabas.client.Consumer`. Only one thread at a time may iterate.
 
-    A rebalance callback that is a plain function runs in a thread of its own, and may call the consumer.
+    A plain rebalance callback or method of an assignor runs in a thread of its own, and may call the consumer.
     """
 
     def __init__(self, bootstrap: Bootstrap, **settings: Unpack[ConsumerSettings[ReadK, ReadV]]) -> None:
-        others: dict[str, Any] = dict(settings)
-        for name in ("on_assigned", "on_revoked", "on_lost"):
-            if callable(callback := others.get(name)) and not iscoroutinefunction(callback):
-                others[name] = partial(_in_own_thread, callback)
+        others = in_threads(settings, "on_assigned", "on_revoked", "on_lost")
         super().__init__(
             partial(AsyncConsumer, nouns.bootstrap(bootstrap, "bootstrap"), **others),
             why_not_in_child="two processes cannot share a consumer's partitions",
@@ -332,6 +329,9 @@ class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
         """
         self._close(None if sys.exception() is None else ClientClosed("the consumer was closed after an error"))
 
+    subscribe = _looks(AsyncConsumer.subscribe)
+    unsubscribe = _looks(AsyncConsumer.unsubscribe)
+    enforce_rebalance = _looks(AsyncConsumer.enforce_rebalance)
     assign = _waits(AsyncConsumer.assign)
     assign_committed = _waits(AsyncConsumer.assign_committed)
     position = _looks(AsyncConsumer.position)
@@ -428,13 +428,6 @@ def _give_back(records: list[ConsumerRecord[Any, Any]], consumer: AsyncConsumer[
     firsts = {(record.topic, record.partition): record.offset for record in reversed(records)}
     for place in firsts.keys() & consumer.assignment:
         consumer.seek(*place, firsts[place])
-
-
-async def _in_own_thread(callback: Callable[[frozenset[Place]], object], places: frozenset[Place]) -> None:
-    """Call a callback that may block, while heartbeats go on."""
-    (result,) = await trio.to_thread.run_sync(lambda: [callback(places)])  # trio refuses a coroutine as the result
-    if isawaitable(result):
-        await result
 
 
 class Admin(BlockingClient[AsyncAdmin]):

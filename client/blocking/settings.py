@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Generic, Literal
+from typing import Generic, Literal, Required
 
 from typing_extensions import TypeVar
 
-from barnabas.client.consumer.consumer import Topics
 from barnabas.client.consumer.fetcher import OffsetReset
 from barnabas.client.consumer.group_membership import GroupProtocol, RebalanceCallback
+from barnabas.client.consumer.subscribing import Topics
 from barnabas.client.deserializer import AnyDeserializer
+from barnabas.client.groups.assignor import Assignor
+from barnabas.client.groups.membership import AssignmentCallback, LeaderFunction, Protocols
 from barnabas.client.producer.producer import Acks, CompressionName
 from barnabas.client.security import SecuritySettings
 from barnabas.client.serializer import AnySerializer
@@ -48,7 +50,7 @@ class ConsumerSettings(SecuritySettings, Generic[ReadK, ReadV], total=False):
     group_protocol: GroupProtocol
     group_instance_id: str | None
     group_remote_assignor: str | None
-    partition_assignment_strategy: Iterable[str]
+    partition_assignment_strategy: Iterable[str | Assignor]
     session_timeout: float
     heartbeat_interval: float
     max_poll_interval: float
@@ -69,4 +71,21 @@ class ConsumerSettings(SecuritySettings, Generic[ReadK, ReadV], total=False):
     check_crcs: bool
     request_timeout: float
     client_rack: str
+    client_id: str
+
+
+class MembershipSettings(SecuritySettings, total=False):
+    """See `barnabas.client.GroupMembership`."""
+
+    group: Required[str]
+    protocol_type: Required[str]
+    protocols: Required[Protocols]
+    assign: Required[LeaderFunction]
+    on_assigned: AssignmentCallback | None
+    on_lost: AssignmentCallback | None
+    group_instance_id: str | None
+    session_timeout: float
+    heartbeat_interval: float
+    rebalance_timeout: float
+    request_timeout: float
     client_id: str

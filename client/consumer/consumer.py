@@ -6,8 +6,7 @@ This file has its settings, and opens and closes it. Each of its base classes ha
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from contextlib import AsyncExitStack
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Literal, Self, Unpack
@@ -18,9 +17,10 @@ from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.consumer.committing import Committing
 from barnabas.client.consumer.current_batch import BatchInHand
 from barnabas.client.consumer.fetch_task import FetchConfig, FetchTask
-from barnabas.client.consumer.fetcher import GONE_TOPIC_PATIENCE, Fetching, FetchingConfig, OffsetReset
+from barnabas.client.consumer.fetcher import Fetching, FetchingConfig, OffsetReset
 from barnabas.client.consumer.iteration import Iteration
 from barnabas.client.consumer.positioning import Positioning
+from barnabas.client.consumer.subscribing import Subscribing, Topics
 from barnabas.client.deserializer import AnyDeserializer, Deserializer
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.positions import K, V
@@ -30,13 +30,11 @@ from barnabas.client.wrong_loop import TrioClient
 
 if TYPE_CHECKING:
     from barnabas.client.consumer.group_membership import GroupProtocol, Membership, RebalanceCallback
-
-Topics = Iterable[str] | str | re.Pattern[str]
-"""Several topic names, one name, or a pattern that must match whole names."""
+    from barnabas.client.groups.assignor import Assignor
 
 
 @checked_arguments
-class Consumer(TrioClient, Positioning[K, V], Committing[K, V], Iteration[K, V]):
+class Consumer(TrioClient, Subscribing[K, V], Positioning[K, V], Committing[K, V], Iteration[K, V]):
     """Reads the partitions that its group assigns, or those that you choose with `assign`. Open it with `async with`.
     Only one task at a time may iterate.
 
@@ -54,7 +52,7 @@ class Consumer(TrioClient, Positioning[K, V], Committing[K, V], Iteration[K, V])
         group_protocol: GroupProtocol = "classic",
         group_instance_id: str | None = None,
         group_remote_assignor: str | None = None,
-        partition_assignment_strategy: Iterable[str] = ("range", "cooperative-sticky"),
+        partition_assignment_strategy: Iterable[str | Assignor] = ("range", "cooperative-sticky"),
         session_timeout: float = 45.0,
         heartbeat_interval: float = 3.0,
         max_poll_interval: float = 300.0,
@@ -81,14 +79,14 @@ class Consumer(TrioClient, Positioning[K, V], Committing[K, V], Iteration[K, V])
         """Args, named as Kafka's settings; times in seconds, sizes in bytes:
 
         bootstrap: host:port, or several in a list or with commas; or an open Cluster, which stays open.
-        group: the group's name. With `topics` the group's members share the partitions. Without `topics` you choose
-            partitions with `assign`, and the group only keeps your commits.
+        group: the group's name. With `topics` the group's members share the partitions. Without `topics` you can
+            `subscribe` later, or choose partitions with `assign`. The group then only keeps your commits.
         topics: names, or a compiled pattern that must match whole names. Topics that are created later count too.
         group_protocol: "classic", or "consumer": the protocol of KIP-848, in which the brokers assign partitions.
         group_instance_id: makes this a static member, which keeps its partitions while it restarts (KIP-345).
         group_remote_assignor: for the "consumer" protocol: "uniform" or "range", by default the broker's choice.
         partition_assignment_strategy: for the "classic" protocol, best first: range, roundrobin, sticky,
-            cooperative-sticky. If all are cooperative, you keep reading during a rebalance.
+            cooperative-sticky, or your own Assignor. If all are cooperative, you keep reading during a rebalance.
         session_timeout, heartbeat_interval: for the "classic" protocol. With the other one the brokers decide.
         max_poll_interval: if you take longer to ask for the next record, the consumer leaves the group and others take
             its partitions. It rejoins when you ask again. A rebalance waits for you just as long.
@@ -123,22 +121,11 @@ class Consumer(TrioClient, Positioning[K, V], Committing[K, V], Iteration[K, V])
             raise ConfigurationError(f'isolation_level={isolation_level!r}; "read_uncommitted" or "read_committed"')
         if not 0 <= fetch_max_wait < self.cluster.request_timeout:
             raise ConfigurationError(f"fetch_max_wait={fetch_max_wait:g}; it must be from 0 to below request_timeout")
-        if topics is not None and group is None:
-            raise ConfigurationError("topics without a group: give a group, or assign partitions")
         self._offset_reset = auto_offset_reset
         self._was_opened = False
         self._warns_of_auto_commit = enable_auto_commit and group is not None
         self._read_committed = isolation_level == "read_committed"
-        self._fetching = Fetching(
-            FetchingConfig(
-                auto_offset_reset,
-                max_buffered,
-                check_crcs,
-                # In a group, reading goes on without a deleted topic, and continues if the topic is created again.
-                topic_patience=GONE_TOPIC_PATIENCE if topics is None else float("inf"),
-            ),
-            self.cluster.rng.random,
-        )
+        self._fetching = Fetching(FetchingConfig(auto_offset_reset, max_buffered, check_crcs), self.cluster.rng.random)
         fetch = FetchConfig(
             reset_to=auto_offset_reset,
             min_bytes=fetch_min_bytes,
@@ -155,12 +142,10 @@ class Consumer(TrioClient, Positioning[K, V], Committing[K, V], Iteration[K, V])
             self._user_came_back,
             self._fetch_task.wake,
         )
-        self._reading.subscribed = topics is not None
         self._membership = (
             None
             if group is None
             else self._make_membership(
-                topics,
                 group=group,
                 protocol=group_protocol,
                 assignors=tuple(partition_assignment_strategy),
@@ -179,8 +164,10 @@ class Consumer(TrioClient, Positioning[K, V], Committing[K, V], Iteration[K, V])
                 on_lost=on_lost,
             )
         )
+        if topics is not None:
+            self.subscribe(topics)
 
-    def _make_membership(self, topics: Topics | None, **settings: Any) -> Membership:
+    def _make_membership(self, **settings: Any) -> Membership:
         from barnabas.client.consumer.group_membership import (  # noqa: PLC0415 - saves 20 ms at start
             GroupConfig,
             Membership,
@@ -188,14 +175,8 @@ class Consumer(TrioClient, Positioning[K, V], Committing[K, V], Iteration[K, V])
 
         config = GroupConfig(**settings)
         config.validate()
-        wanted: Iterable[str] | Callable[[str], bool] | None
-        if isinstance(topics, re.Pattern):
-            pattern = topics
-            wanted = lambda name: not name.startswith("__") and pattern.fullmatch(name) is not None  # noqa: E731
-        else:
-            wanted = [topics] if isinstance(topics, str) else topics
         age = self.cluster.metadata_max_age
-        return Membership(config, self.cluster, self._fetching, self._reading, wanted, metadata_max_age=age)
+        return Membership(config, self.cluster, self._fetching, self._reading, metadata_max_age=age)
 
     async def __aenter__(self) -> Self:
         if self._was_opened and self._membership is not None:

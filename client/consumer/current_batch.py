@@ -58,6 +58,8 @@ class BatchInHand(Generic[K, V]):
         self._held: dict[Position, tuple[Position, Cursor, Iterator[ConsumerRecord[K, V]], int]] = {}
         """The rest of each batch whose partition the user paused halfway through it."""
         self._leaving: frozenset[Place] = frozenset()
+        self._dropped: frozenset[Place] = frozenset()
+        """Partitions of topics that the user has dropped. They are given up later."""
         self._at_rest = trio.Event()
         self._arrived = trio.Event()
         self._failure: ClientError | None = None
@@ -183,7 +185,11 @@ class BatchInHand(Generic[K, V]):
                 await batch.look_up()
 
     def _is_still_read(self, position: Position) -> bool:
-        return self._fetching.reads(position) and position.place not in self._leaving
+        return (
+            self._fetching.reads(position)
+            and position.place not in self._leaving
+            and position.place not in self._dropped
+        )
 
     def _find(self) -> bool:
         """Whether there is a current batch after this call. StopAsyncIteration if there will be no more."""
@@ -276,8 +282,15 @@ class BatchInHand(Generic[K, V]):
 
     @property
     def leaving(self) -> frozenset[Place]:
-        """The partitions that are being given up."""
-        return self._leaving
+        """The partitions that are being given up, or will be."""
+        return self._leaving | self._dropped
+
+    def stop(self, places: frozenset[Place]) -> None:
+        """See `Reader`."""
+        self._dropped |= places
+        self._fetching.pause(places, paused=True)
+        for place in places:
+            self.drop(*place)
 
     async def rest(self, places: frozenset[Place], patience: float) -> None:
         """See `Reader`."""
@@ -318,6 +331,7 @@ class BatchInHand(Generic[K, V]):
     def fetch_more(self) -> None:
         """See `Reader`."""
         self._leaving = frozenset()
+        self._dropped &= self._fetching.assigned
         self._fetch_more()
         self.something_arrived()  # a partition may have no offset to start from
 

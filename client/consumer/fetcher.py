@@ -96,6 +96,7 @@ class Fetching:
         """`jitter` returns a number from 0 to 1, for the waits before retries."""
         self._config: Final = config
         self._jitter: Final = jitter
+        self.topic_patience = config.topic_patience
         self._positions: dict[Place, Position] = {}
         self.withheld: Final[set[Place]] = set()
         """Partitions that are not fetched yet, whatever the user seeks or resumes."""
@@ -441,7 +442,7 @@ class Fetching:
                 self._retry(position, now, code.name if code else "it has no leader")
 
     def _lasts(self, position: Position, now: float) -> bool:
-        return position.attempts > 0 and now - position.failing_since >= self._config.topic_patience
+        return position.attempts > 0 and now - position.failing_since >= self.topic_patience
 
     def reset(self, position: Position, offset: int, leader_epoch: int = -1) -> None:
         """The log begins or ends here, so resume from here. `leader_epoch`: its epoch, if the leader returned it."""

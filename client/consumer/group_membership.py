@@ -14,6 +14,7 @@ These rules hold:
 from __future__ import annotations
 
 import logging
+import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final, Literal, Protocol
 
@@ -24,12 +25,14 @@ from barnabas.client.callbacks import result_of
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.fetcher import Fetching, OffsetReset, Position
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
-from barnabas.client.errors import BrokerError, ClientError, ConfigurationError, TimedOut, may_pass
-from barnabas.client.groups.assignors import ASSIGNORS, Place
+from barnabas.client.errors import BrokerError, ClientClosed, ClientError, ConfigurationError, TimedOut, may_pass
+from barnabas.client.groups.assignor import Assignor
+from barnabas.client.groups.assignor_runner import AssignorRunner
+from barnabas.client.groups.assignors import ASSIGNORS, COOPERATIVE, Place
 from barnabas.client.groups.classic_member import ClassicConfig, ClassicMember
 from barnabas.client.groups.committed import NOBODY, CommitFailed, OffsetAndMetadata, commit, fetch_committed
 from barnabas.client.groups.consumer_member import ConsumerGroupConfig, ConsumerMember
-from barnabas.client.groups.member import Generation, Member
+from barnabas.client.groups.member import AssignorCall, Generation, Member
 from barnabas.client.groups.session import GroupSession, TopicFilter
 from barnabas.client.offsets import ListedOffset, OffsetSpec, ask_for_offsets, list_offsets
 from barnabas.client.positions import UNKNOWN
@@ -66,6 +69,10 @@ def _no_start(place: Place) -> BrokerError:
     return BrokerError(ErrorCode.OFFSET_OUT_OF_RANGE, f"{place[0]}-{place[1]}", text)
 
 
+def _filter(pattern: re.Pattern[str]) -> TopicFilter:
+    return lambda name: not name.startswith("__") and pattern.fullmatch(name) is not None
+
+
 async def _call(callback: RebalanceCallback | None, places: frozenset[Place]) -> None:
     if callback is not None and places:
         await result_of(callback(places))
@@ -76,7 +83,7 @@ class GroupConfig(msgspec.Struct, frozen=True):
 
     group: str
     protocol: GroupProtocol = "classic"
-    assignors: tuple[str, ...] = ("range", "cooperative-sticky")
+    assignors: tuple[str | Assignor, ...] = ("range", "cooperative-sticky")
     remote_assignor: str | None = None
     instance_id: str | None = None
     session_timeout: float = 45.0
@@ -92,16 +99,31 @@ class GroupConfig(msgspec.Struct, frozen=True):
     on_lost: RebalanceCallback | None = None
     """None: call `on_revoked`."""
 
+    @property
+    def own_assignors(self) -> list[Assignor]:
+        """Those that the user wrote."""
+        return [each for each in self.assignors if isinstance(each, Assignor)]
+
+    @property
+    def assignor_names(self) -> tuple[str, ...]:
+        """In order of preference."""
+        return tuple(each.name if isinstance(each, Assignor) else each for each in self.assignors)
+
     def validate(self) -> None:
         """ConfigurationError names the mistake."""
         if not self.group:
             raise ConfigurationError("group is empty; give it a name")
         if self.protocol not in ("classic", "consumer"):
             raise ConfigurationError(f'group_protocol={self.protocol!r}; it is "classic" or "consumer"')
-        unknown = [name for name in self.assignors if name not in ASSIGNORS]
+        unknown = [name for name in self.assignors if not isinstance(name, Assignor) and name not in list(ASSIGNORS)]
         if unknown or not self.assignors:
             known = ", ".join(ASSIGNORS)
-            raise ConfigurationError(f"assignors={list(self.assignors)!r}; one or more of {known}")
+            raise ConfigurationError(f"assignors={list(self.assignors)!r}; one or more of {known}, or an Assignor")
+        for own in self.own_assignors:
+            if self.protocol != "classic":
+                raise ConfigurationError(f'the assignor {own.name!r} needs group_protocol="classic"')
+            if self.assignor_names.count(own.name) > 1:
+                raise ConfigurationError(f"partition_assignment_strategy has two assignors named {own.name!r}")
         if not 0 < self.heartbeat_interval < self.session_timeout:
             raise ConfigurationError(
                 f"heartbeat_interval={self.heartbeat_interval:g}; it must be above 0 and below session_timeout"
@@ -118,6 +140,10 @@ class Reader(Protocol):
 
         The call returns when the user has no record of them in hand, or after `patience` seconds.
         """
+        ...
+
+    def stop(self, places: frozenset[Place]) -> None:
+        """Return no more records of these partitions, from this moment until they are given up."""
         ...
 
     def consumed(self, *, with_record_in_hand: bool) -> dict[Place, int]:
@@ -147,11 +173,10 @@ class Membership:
         cluster: Cluster,
         fetching: Fetching,
         reader: Reader,
-        topics: Iterable[str] | TopicFilter | None,
         *,
         metadata_max_age: float,
     ) -> None:
-        """`topics` None: a simple consumer, which only commits, and whose partitions the user assigns."""
+        """Until `subscribe` this is a simple consumer, which only commits, and whose partitions the user assigns."""
         self._config: Final = config
         self._cluster: Final = cluster
         self._fetching: Final = fetching
@@ -163,22 +188,15 @@ class Membership:
         more.
         """
         self._user_is_away = False
+        self._is_closed = False
+        """Set after the last callback, which may still change the subscription."""
         self._watching: Final = trio.CancelScope()
         self._stop: Final = trio.CancelScope()
         self._stopped: Final = trio.Event()
-        self._session: Final = (
-            None
-            if topics is None
-            else GroupSession(
-                cluster,
-                self._coordinator,
-                self._make_member(),
-                self,
-                topics=topics,
-                metadata_max_age=metadata_max_age,
-                leave_timeout=_CLOSE_SECONDS,
-            )
-        )
+        self._metadata_max_age: Final = metadata_max_age
+        self._session: GroupSession | None = None
+        self._has_session: Final = trio.Event()
+        self._assignors: AssignorRunner | None = None
 
     def _make_member(self) -> Member:
         config, rng, rack = self._config, self._cluster.rng, self._config.rack or None
@@ -194,10 +212,13 @@ class Membership:
                 request_timeout=self._cluster.request_timeout,
             )
             return ConsumerMember(settings, rng.random)
-        return ClassicMember(
+        own = frozenset(each.name for each in config.own_assignors)
+        member = ClassicMember(
             ClassicConfig(
                 config.group,
-                config.assignors,
+                config.assignor_names,
+                own=own,
+                cooperative=COOPERATIVE - own | {each.name for each in config.own_assignors if each.cooperative},
                 instance_id=config.instance_id,
                 rack=rack,
                 session_timeout=config.session_timeout,
@@ -207,6 +228,8 @@ class Membership:
             ),
             rng.random,
         )
+        self._assignors = AssignorRunner(self._cluster, member, config.own_assignors, config.max_poll_interval)
+        return member
 
     @property
     def member(self) -> Member | None:
@@ -219,6 +242,41 @@ class Membership:
         self._check_member()
         return self._config.group, self._generation()
 
+    # The subscription
+
+    def subscribe(self, topics: Iterable[str] | re.Pattern[str]) -> None:
+        """Replace the subscription. Without names the consumer leaves the group."""
+        self._check_not_closed()
+        if self._session is None:
+            self._session = GroupSession(
+                self._cluster,
+                self._coordinator,
+                self._make_member(),
+                self,
+                metadata_max_age=self._metadata_max_age,
+                leave_timeout=_CLOSE_SECONDS,
+            )
+            self._has_session.set()
+        self._session.subscribe(_filter(topics) if isinstance(topics, re.Pattern) else frozenset(topics))
+        if dropped := self._unwanted(self._fetching.assigned):
+            self._reader.stop(dropped)
+            self._session.member.drop(dropped)
+
+    def _unwanted(self, places: Iterable[Place]) -> frozenset[Place]:
+        return frozenset(place for place in places if self._session is None or not self._session.wants(place[0]))
+
+    def enforce_rebalance(self, reason: str) -> None:
+        """Join again. The subscription has the member's generation, so the coordinator always sees a change."""
+        self._check_not_closed()
+        if self._session is None or not isinstance(self._session.member, ClassicMember):
+            raise ConfigurationError('enforce_rebalance() needs group_protocol="classic": otherwise the brokers decide')
+        self._session.member.rejoin(reason)
+        self._session.changed()
+
+    def _check_not_closed(self) -> None:
+        if self._is_closed:
+            raise ClientClosed("the consumer is closed")
+
     # Life cycle
 
     async def run(self) -> None:
@@ -228,9 +286,10 @@ class Membership:
                 async with trio.open_nursery() as nursery:
                     if self._config.auto_commit:
                         nursery.start_soon(self._auto_commit)
-                    if self._session is not None:
-                        nursery.start_soon(self._watch_user, self._session)
-                        await self._session.run()
+                    while self._session is None:
+                        await self._has_session.wait()
+                    nursery.start_soon(self._watch_user, self._session)
+                    await self._session.run()
         finally:
             self._stopped.set()
 
@@ -248,6 +307,7 @@ class Membership:
             if self._session is not None:
                 await _call(self._config.on_revoked, places)
                 await self._session.leave()
+            self._is_closed = True
 
     async def _watch_user(self, session: GroupSession) -> None:
         """Leave the group if the user does not come back in time, so that others can take its partitions."""
@@ -257,7 +317,8 @@ class Membership:
             while True:
                 await trio.sleep(limit / _LOOKS)
                 progress, now = self._reader.progress, trio.current_time()
-                if progress is None or progress != seen:
+                is_member = session.is_subscribed or self._fetching.assigned
+                if progress is None or progress != seen or not is_member:
                     seen, seen_at = progress, now
                 elif now - seen_at >= limit and not self._user_is_away:
                     self._user_is_away = True
@@ -280,13 +341,14 @@ class Membership:
         fresh = await self._begin_of(places - committed.keys())
         if self.member is None or self.member.is_out:
             return frozenset()
-        starts = committed | fresh
+        places -= self._unwanted(places)  # the user may have dropped their topics meanwhile
+        starts = {place: at for place, at in (committed | fresh).items() if place in places}
         self._fetching.add(Position(*place, at.offset, epoch=at.leader_epoch) for place, at in starts.items())
         self._fetching.withheld.update(places)
         await _call(self._config.on_assigned, places)
         self._fetching.withheld.difference_update(places)
         if self._config.offset_reset == "none":
-            for place in fresh:
+            for place in sorted(fresh.keys() & places):
                 if self._fetching.position(*place) == UNKNOWN:  # otherwise the callback has chosen the start
                     self._fetching.refuse(place, _no_start(place))
         self._reader.fetch_more()
@@ -358,6 +420,11 @@ class Membership:
         await _call((config.on_lost or config.on_revoked) if lost else config.on_revoked, places)
         self._fetching.remove(places)
         self._reader.fetch_more()
+
+    async def call_assignors(self, action: AssignorCall) -> None:
+        """See `GroupHost`."""
+        assert self._assignors is not None
+        await self._assignors.carry_out(action)
 
     def membership_failed(self, error: ClientError) -> None:
         """See `GroupHost`."""

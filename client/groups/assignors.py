@@ -32,6 +32,8 @@ class Subscriber(msgspec.Struct, frozen=True):
     owned: tuple[Place, ...] = ()
     generation: int = -1
     instance_id: str | None = None
+    rack: str | None = None
+    user_data: bytes | None = None
 
     @property
     def rank(self) -> tuple[bool, str]:
@@ -78,12 +80,16 @@ def assign_sticky(members: Iterable[Subscriber], partitions: Mapping[str, int]) 
 
 
 def assign_cooperative_sticky(members: Iterable[Subscriber], partitions: Mapping[str, int]) -> Assignment:
-    """The sticky assignment, without partitions that another member still owns. A member that loses one asks for the
-    next round.
-    """
+    """The sticky assignment, in the steps of `hold_back`."""
     known = list(members)
-    assignment = assign_sticky(known, partitions)
-    holders = _holders(known)
+    return hold_back(assign_sticky(known, partitions), known)
+
+
+def hold_back(assignment: Assignment, members: Iterable[Subscriber]) -> Assignment:
+    """The assignment without partitions that another member still owns. A member that loses one asks for the next
+    round.
+    """
+    holders = _holders(members)
     return {
         member_id: [place for place in places if holders.get(place, {member_id}) == {member_id}]
         for member_id, places in assignment.items()

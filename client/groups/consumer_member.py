@@ -10,6 +10,8 @@ These rules hold:
   once. After a heartbeat may have been lost, it gets the full list.
 - If the member is fenced (FENCED_MEMBER_EPOCH, UNKNOWN_MEMBER_ID), it has lost all its partitions, and joins again with
   epoch 0.
+- After a change of its topics, the member takes no partition until the coordinator has sent the full assignment again.
+  An older assignment may have partitions that the member dropped, and that another member reads by now.
 - Only one heartbeat is open at a time. Heartbeats continue while partitions are given up and taken.
 - If the user stays away for too long, the member leaves the group, sends nothing more, and has lost all its partitions.
 """
@@ -74,6 +76,10 @@ class ConsumerMember:
         self._names: dict[bytes, str] = {}
         self._owned: frozenset[Place] = frozenset()
         self._target: dict[bytes, frozenset[int]] = {}
+        self._target_is_old = False
+        self._asks_for_target = False
+        """Whether the open heartbeat is a full one, and was made after the last change of the topics."""
+        self._dropped: frozenset[Place] = frozenset()
         self._told_owned: frozenset[Place] | None = None
         self._told_topics: frozenset[str] | None = None
         self._changing = False
@@ -111,12 +117,30 @@ class ConsumerMember:
         """See `Member`."""
         return Generation(self._epoch, self._member_id, self._config.instance_id)
 
+    @property
+    def watched(self) -> frozenset[str]:
+        """See `Member`. The coordinator watches the topics."""
+        return frozenset()
+
     def subscribe(self, topics: frozenset[str], now: float) -> None:
         """See `Member`."""
         self._subscribed = True
         if topics != self._topics:
             self._topics = topics
             self._next_heartbeat = now
+            self._distrust_target()
+
+    def unsubscribe(self, now: float) -> None:
+        """See `Member`."""
+        self._topics, self._subscribed = frozenset(), False
+        self._distrust_target()
+
+    def drop(self, places: frozenset[Place]) -> None:
+        """See `Member`."""
+        self._dropped |= places
+
+    def _distrust_target(self) -> None:
+        self._target_is_old, self._asks_for_target, self._told_owned = True, False, None
 
     # Actions
 
@@ -124,8 +148,6 @@ class ConsumerMember:
         """See `Member`."""
         if self._error is not None:
             return Fail(self._error)
-        if not self._subscribed:
-            return Wait(float("inf"))
         if self._away and not self._left:
             return self._go(now)
         if self._lost_all and not self._changing:
@@ -134,6 +156,8 @@ class ConsumerMember:
             self._lost_all, self._epoch, self._target, self._next_heartbeat = False, _JOIN, {}, now
         if self._away and not self._lost_all:
             return Wait(float("inf"))
+        if not self._subscribed and not self._owned and not self._changing:
+            return self._resign()
         if self._not_before > now:
             return Wait(self._not_before)
         if not self._lost_all:
@@ -153,6 +177,12 @@ class ConsumerMember:
         self._epoch = _JOIN
         return self.next(now) if request is None else Send(request, self._config.request_timeout)
 
+    def _resign(self) -> Action:
+        request = self.leave()
+        self._epoch, self._target = _JOIN, {}
+        self._next_heartbeat = 0.0
+        return Wait(float("inf")) if request is None else Send(request, self._config.request_timeout)
+
     def _wait(self) -> Wait:
         if self._lost_all:
             return Wait(float("inf"))
@@ -161,9 +191,9 @@ class ConsumerMember:
     def _next_change(self) -> Action | None:
         if self._changing or self._epoch <= 0:
             return None
-        if surplus := self._owned - self._wanted():
+        if surplus := self._owned - (self._wanted() - self._dropped):
             return self._give_up(surplus, lost=False)
-        if missing := self._wanted() - self._owned:
+        if not self._target_is_old and (missing := self._wanted() - self._owned):
             self._changing = True
             return Assign(missing)
         return None
@@ -174,11 +204,11 @@ class ConsumerMember:
         return Revoke(places, lost)
 
     def _wanted(self) -> frozenset[Place]:
-        """The coordinator's assignment, without topics whose names are unknown."""
+        """The coordinator's assignment, without topics whose names are unknown or that the member has dropped."""
         return frozenset(
             (self._names[topic_id], number)
             for topic_id, numbers in self._target.items()
-            if topic_id in self._names
+            if topic_id in self._names and (self._names[topic_id] in self._topics or self._config.regex is not None)
             for number in numbers
         )
 
@@ -201,6 +231,7 @@ class ConsumerMember:
         topics = self._topics if says_all or self._told_topics != self._topics else None
         owned = None if self._changing or self._told_owned == self._owned else self._owned
         self._told_topics = self._topics
+        self._asks_for_target = says_all and owned is not None
         if owned is not None:
             self._told_owned = owned
         return ConsumerGroupHeartbeatRequest(
@@ -239,6 +270,8 @@ class ConsumerMember:
         self._next_heartbeat = now + self._interval
         self._member_id = response.member_id or self._member_id
         self._epoch = response.member_epoch
+        if self._asks_for_target:
+            self._target_is_old = False
         if response.assignment is not None:
             self._target = {part.topic_id: frozenset(part.partitions) for part in response.assignment.topic_partitions}
             self._describe_at = now
@@ -263,6 +296,10 @@ class ConsumerMember:
         """See `Member`."""
         self._error = error
 
+    def unsendable(self, request: RequestMessage, error: ClientError) -> None:
+        """See `Member`."""
+        self.refused(error)
+
     def _pause(self, now: float) -> None:
         self._not_before = self._next_heartbeat = now + retry_pause(self._attempts, self._jitter())
         self._attempts += 1
@@ -270,6 +307,7 @@ class ConsumerMember:
     def revoked(self, places: frozenset[Place], now: float) -> None:
         """See `Member`."""
         self._changing = False
+        self._dropped -= places
 
     def assigned(self, places: frozenset[Place], now: float) -> None:
         """See `Member`."""
@@ -295,12 +333,12 @@ class ConsumerMember:
         self._away = self._left = False
 
     def leave(self) -> ConsumerGroupHeartbeatRequest | None:
-        """See `Member`. A static member says that it will come back."""
+        """See `Member`. A static member says that it will come back, unless it has unsubscribed."""
         if self._epoch <= 0:
             return None
         return ConsumerGroupHeartbeatRequest(
             group_id=self._config.group,
             member_id=self._member_id,
             instance_id=self._config.instance_id,
-            member_epoch=_LEAVE if self._config.instance_id is None else _LEAVE_FOR_A_WHILE,
+            member_epoch=_LEAVE if self._config.instance_id is None or not self._subscribed else _LEAVE_FOR_A_WHILE,
         )

@@ -1,7 +1,7 @@
 """The outputs of a group member's core, of either protocol, for its shell.
 
-The shell asks `next` what to do, and reports the result. `Revoke` and `Assign` may take long, so they run beside the
-heartbeats. Partitions are (topic, number).
+The shell asks `next` what to do, and reports the result. `Revoke`, `Assign` and the user's assignors may take long, so
+they run beside the heartbeats. Partitions are (topic, number).
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import Protocol, TypeAlias
 import msgspec
 
 from barnabas.client.errors import ClientError
-from barnabas.client.groups.assignors import Place
+from barnabas.client.groups.assignors import Place, Subscriber
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 
 
@@ -48,6 +48,29 @@ class Describe(msgspec.Struct, frozen=True):
     topics: frozenset[str] | None
 
 
+class AskUserData(msgspec.Struct, frozen=True):
+    """Ask the user's assignors for their data. Then call `got_user_data`."""
+
+    topics: frozenset[str]
+
+
+class RunAssignor(msgspec.Struct, frozen=True):
+    """Let the user's assignor of this name assign the partitions. Then call `led`."""
+
+    name: str
+    members: tuple[Subscriber, ...]
+    partitions: Mapping[str, int]
+
+
+class TellAssignor(msgspec.Struct, frozen=True):
+    """Give this member's assignment to the user's assignor of this name. Then call `told`."""
+
+    name: str
+    generation: int
+    places: frozenset[Place]
+    user_data: bytes | None
+
+
 class Wait(msgspec.Struct, frozen=True):
     """There is nothing to do before this time (seconds of the clock), or before the next report."""
 
@@ -60,7 +83,9 @@ class Fail(msgspec.Struct, frozen=True):
     error: ClientError
 
 
-Action: TypeAlias = Send | Revoke | Assign | Describe | Wait | Fail
+AssignorCall: TypeAlias = AskUserData | RunAssignor | TellAssignor
+"""Only a classic member asks for these. If one fails, call `user_failed`."""
+Action: TypeAlias = Send | Revoke | Assign | Describe | AssignorCall | Wait | Fail
 
 
 class Topic(msgspec.Struct, frozen=True):
@@ -105,8 +130,21 @@ class Member(Protocol):
         """The identity with which it commits."""
         ...
 
+    @property
+    def watched(self) -> frozenset[str]:
+        """The topics whose metadata it needs regularly, besides its own."""
+        ...
+
     def subscribe(self, topics: frozenset[str], now: float) -> None:
         """Subscribe to these topics from now on."""
+        ...
+
+    def unsubscribe(self, now: float) -> None:
+        """Give up all partitions, and then stay out of the group until `subscribe`."""
+        ...
+
+    def drop(self, places: frozenset[Place]) -> None:
+        """The consumer has stopped reading these: give them up, even if it subscribes to their topics again."""
         ...
 
     def next(self, now: float) -> Action:
@@ -123,8 +161,12 @@ class Member(Protocol):
         """There was no answer, because the connection was lost."""
         ...
 
-    def refused(self, error: ClientError) -> None:
+    def unsendable(self, request: RequestMessage, error: ClientError) -> None:
         """The request cannot be sent, now or later."""
+        ...
+
+    def refused(self, error: ClientError) -> None:
+        """`Assign` or `Describe` has failed for good."""
         ...
 
     def revoked(self, places: frozenset[Place], now: float) -> None:

@@ -7,8 +7,7 @@ the heartbeats. This task also looks regularly for new topics that match a patte
 from __future__ import annotations
 
 import logging
-from collections import deque
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from typing import Final, Protocol
 
 import trio
@@ -17,17 +16,25 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.coordinator import Coordinator
 from barnabas.client.errors import ClientError
 from barnabas.client.groups.assignors import Place
-from barnabas.client.groups.member import Action, Assign, Describe, Fail, Member, Revoke, Send, Topic, Wait
+from barnabas.client.groups.member import (
+    Assign,
+    AssignorCall,
+    Describe,
+    Fail,
+    Member,
+    Revoke,
+    Send,
+    Topic,
+    Wait,
+)
+from barnabas.client.groups.requests import Requests
 from barnabas.client.metadata import ClusterView
-from barnabas.client.network.connection import ConnectionLost
-from barnabas.protocol.message import ResponseMessage
 
 TopicFilter = Callable[[str], bool]
 """Chooses a consumer's topics by their names."""
 
 
 _log: Final = logging.getLogger("barnabas.client")
-_MOST_REQUESTS, _IN_SECONDS = 20, 1.0
 _LOOK_AGAIN: Final = 10.0
 """Seconds between searches for new topics and partitions, unless `metadata_max_age` is shorter."""
 _LOOK_FOR_MISSING: Final = 1.0
@@ -48,6 +55,10 @@ class GroupHost(Protocol):
         """
         ...
 
+    async def call_assignors(self, action: AssignorCall) -> None:
+        """Call the user's assignors, and report to the member."""
+        ...
+
     def membership_failed(self, error: ClientError) -> None:
         """The membership has ended: tell the user."""
         ...
@@ -63,29 +74,58 @@ class GroupSession:
         member: Member,
         host: GroupHost,
         *,
-        topics: Iterable[str] | TopicFilter,
         metadata_max_age: float,
         leave_timeout: float,
     ) -> None:
-        """`topics`: names, or a filter for all topics. New ones are searched for at least every `metadata_max_age`
-        seconds.
+        """New topics and partitions are searched for at least every `metadata_max_age` seconds.
 
         `leave_timeout`: seconds to tell the coordinator about the end.
         """
         self._cluster: Final = cluster
-        self._coordinator: Final = coordinator
+        self._requests: Final = Requests(coordinator, member)
         self._host: Final = host
-        self._topics: Final = topics if callable(topics) else frozenset(topics)
+        self._topics: frozenset[str] | TopicFilter = frozenset()
+        self._names: frozenset[str] | None = None
+        """The topics that the member subscribes to."""
+        self._is_running = False
+        self._watching = trio.CancelScope()
         self._metadata_max_age: Final = metadata_max_age
         self._leave_timeout: Final = leave_timeout
         self._news = trio.Event()
-        self._sent: Final[deque[float]] = deque(maxlen=_MOST_REQUESTS)
         self.member: Final = member
+
+    @property
+    def is_subscribed(self) -> bool:
+        """Whether the consumer wants to be in the group."""
+        return bool(self._topics)
+
+    def wants(self, topic: str) -> bool:
+        """Whether the subscription covers this topic."""
+        return self._topics(topic) if callable(self._topics) else topic in self._topics
+
+    def subscribe(self, topics: frozenset[str] | TopicFilter) -> None:
+        """Subscribe to names, or to a filter for all topics. Without names the member leaves the group."""
+        self._topics = topics
+        if self._is_running:
+            self._tell_topics()
+            self._watching.cancel()
+            self.changed()
+
+    def _tell_topics(self, *, knows_all_topics: bool = False) -> None:
+        """A member that is not in the group yet joins only when a filter has seen all topics."""
+        if not callable(self._topics):
+            self._names = self._topics or None
+        elif knows_all_topics or self._names is not None:
+            self._names = frozenset(filter(self._topics, known_topics(self._cluster.view)))
+        if self._names is None:
+            self.member.unsubscribe(trio.current_time())
+        else:
+            self.member.subscribe(self._names, trio.current_time())
 
     async def run(self) -> None:
         """Run the membership until it fails or is cancelled."""
-        if not callable(self._topics):
-            self.member.subscribe(self._topics, trio.current_time())
+        self._is_running = True
+        self._tell_topics()
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._watch_metadata)
             while True:
@@ -97,10 +137,12 @@ class GroupSession:
                     return
                 await self._act(action, nursery)
 
-    async def _act(self, action: Action, nursery: trio.Nursery) -> None:
+    async def _act(
+        self, action: Send | Revoke | Assign | Describe | AssignorCall | Wait, nursery: trio.Nursery
+    ) -> None:
         match action:
             case Send():
-                await self._send(action)
+                await self._requests.send(action)
             case Revoke():
                 nursery.start_soon(self._give_up, action)
             case Assign():
@@ -110,6 +152,8 @@ class GroupSession:
             case Wait(until):
                 with trio.move_on_at(until):
                     await self._news.wait()
+            case _:
+                nursery.start_soon(self._call_assignors, action)
 
     def depart(self) -> None:
         """The user was away for too long: leave the group until `come_back`."""
@@ -125,29 +169,9 @@ class GroupSession:
         """The member got a report: ask it again what to do."""
         self._news.set()
 
-    async def _keep_pace(self) -> None:
-        """Pause between requests, whatever the coordinator answers."""
-        earliest = self._sent[0] + _IN_SECONDS if len(self._sent) == _MOST_REQUESTS else 0.0
-        await trio.sleep_until(max(earliest, trio.current_time()))
-        self._sent.append(trio.current_time())
-
-    async def _send(self, action: Send) -> None:
-        member, request = self.member, action.request
-        await self._keep_pace()
-        try:
-            response = await self._coordinator.request(
-                request, ResponseMessage, version=action.version, patience=action.timeout
-            )
-        except ConnectionLost:
-            member.lost(request, trio.current_time())
-        except ClientError as error:
-            if error.retriable:
-                member.lost(request, trio.current_time())
-            else:
-                member.refused(error)
-        else:
-            if member.answered(request, response, trio.current_time()):
-                self._coordinator.forget()
+    async def _call_assignors(self, action: AssignorCall) -> None:
+        await self._host.call_assignors(action)
+        self.changed()
 
     async def _give_up(self, action: Revoke) -> None:
         await self._host.give_up(action.places, lost=action.lost)
@@ -173,33 +197,31 @@ class GroupSession:
         self.member.described(known_topics(view), trio.current_time())
 
     async def _watch_metadata(self) -> None:
-        """Notice new topics, including those that match a pattern, and new partitions."""
+        """Notice new topics, including those that match a pattern, and new partitions. `subscribe` restarts this."""
         missing: frozenset[str] = frozenset()
         while True:
-            names = self._topics
-            await self._describe(None if callable(names) else names)
-            exist = known_topics(self._cluster.view).keys()
-            if callable(names):
-                self.member.subscribe(frozenset(filter(names, exist)), trio.current_time())
-            else:
-                for topic in sorted(names - exist - missing):
-                    _log.warning(
-                        "subscribed topic %s does not exist; the consumer reads it as soon as it is created", topic
-                    )
-                missing = names - exist
-            self.changed()
-            await trio.sleep(min(self._metadata_max_age, _LOOK_FOR_MISSING if missing else _LOOK_AGAIN))
+            with trio.CancelScope() as self._watching:
+                if not self.is_subscribed:
+                    await trio.sleep_forever()
+                missing = await self._look_for_topics(missing)
+                self.changed()
+                await trio.sleep(min(self._metadata_max_age, _LOOK_FOR_MISSING if missing else _LOOK_AGAIN))
+
+    async def _look_for_topics(self, were_missing: frozenset[str]) -> frozenset[str]:
+        """Returns the names that do not exist."""
+        names = self._topics
+        await self._describe(None if callable(names) else names | self.member.watched)
+        if callable(names):
+            self._tell_topics(knows_all_topics=True)
+            return frozenset()
+        missing = names.difference(known_topics(self._cluster.view))
+        for topic in sorted(missing - were_missing):
+            _log.warning("subscribed topic %s does not exist; the consumer reads it as soon as it is created", topic)
+        return missing
 
     async def leave(self) -> None:
         """Tell the coordinator that this member leaves, if that works in time."""
-        request = self.member.leave()
-        if request is None:
-            return
-        with trio.move_on_after(self._leave_timeout, shield=True):
-            try:
-                await self._coordinator.request(request, ResponseMessage, patience=self._leave_timeout)
-            except (ConnectionLost, ClientError):
-                return  # its session will expire
+        await self._requests.leave(self._leave_timeout)
 
 
 def known_topics(view: ClusterView) -> Mapping[str, Topic]:

@@ -25,13 +25,18 @@ _WRITTEN_ASSIGNMENT: Final = 3
 
 
 def encode_subscription(
-    assignor: str, topics: Iterable[str], owned: Iterable[Place], generation: int, rack: str | None
+    assignor: str,
+    topics: Iterable[str],
+    owned: Iterable[Place],
+    generation: int,
+    rack: str | None,
+    user_data: bytes | None = None,
 ) -> bytes:
     """A member's metadata for one assignor: its subscription, the partitions that it owns, and their generation."""
     held = _by_topic(owned)
     message = ConsumerProtocolSubscription(
         topics=sorted(topics),
-        user_data=_user_data(assignor, held, generation),
+        user_data=_user_data(assignor, held, generation) if user_data is None else user_data,
         owned_partitions=[
             ConsumerProtocolSubscription.TopicPartition(topic=topic, partitions=numbers)
             for topic, numbers in held.items()
@@ -52,26 +57,34 @@ def decode_subscription(member_id: str, instance_id: str | None, data: bytes, as
         owned, generation = _sticky_data(message.user_data)
     elif message.user_data and assignor == "cooperative-sticky" and len(message.user_data) >= _INT32.size:
         generation = max(generation, _INT32.unpack_from(message.user_data)[0])
-    return Subscriber(member_id, frozenset(message.topics), owned, generation, instance_id)
+    user_data = None if message.user_data is None else bytes(message.user_data)
+    return Subscriber(member_id, frozenset(message.topics), owned, generation, instance_id, message.rack_id, user_data)
 
 
-def encode_assignment(places: Iterable[Place]) -> bytes:
+def encode_assignment(places: Iterable[Place], user_data: bytes | None = None) -> bytes:
     """The assignment of one member."""
     message = ConsumerProtocolAssignment(
         assigned_partitions=[
             ConsumerProtocolAssignment.TopicPartition(topic=topic, partitions=numbers)
             for topic, numbers in _by_topic(places).items()
-        ]
+        ],
+        user_data=user_data,
     )
     return _VERSION.pack(_WRITTEN_ASSIGNMENT) + encode(message, _WRITTEN_ASSIGNMENT)
 
 
 def decode_assignment(data: bytes) -> set[Place]:
     """Read this member's assignment. Empty if the leader sent nothing."""
+    return decode_assignment_with_data(data)[0]
+
+
+def decode_assignment_with_data(data: bytes) -> tuple[set[Place], bytes | None]:
+    """The same, and its user data."""
     if not data:
-        return set()
+        return set(), None
     message, _ = decode(ConsumerProtocolAssignment, _version(data, _WRITTEN_ASSIGNMENT), data, _VERSION.size)
-    return {(part.topic, number) for part in message.assigned_partitions for number in part.partitions}
+    places = {(part.topic, number) for part in message.assigned_partitions for number in part.partitions}
+    return places, None if message.user_data is None else bytes(message.user_data)
 
 
 def _version(data: bytes, highest: int) -> int:

@@ -9,7 +9,7 @@ from barnabas.client import aio, blocking
 from barnabas.client.arguments.checked import methods_to_check
 from barnabas.client.arguments.table import SECURITY, rule_for
 from barnabas.client.blocking import clients
-from barnabas.client.blocking.settings import ConsumerSettings, ProducerSettings
+from barnabas.client.blocking.settings import ConsumerSettings, MembershipSettings, ProducerSettings
 from barnabas.client.producer import receipts
 from barnabas.client.schemas.arguments import RULES
 from barnabas.client.schemas.deserializer import SchemaDeserializer
@@ -21,6 +21,7 @@ PAIRS = [
     (clients.Producer, client.Producer, {"open", "close"}),
     (clients.Consumer, client.Consumer, {"open", "close"}),
     (clients.Admin, client.Admin, {"open", "close", "call"}),
+    (blocking.GroupMembership, client.GroupMembership, {"open", "close"}),
     (clients.Receipt, receipts.Receipt, set()),
     (BlockingRegistry, SchemaRegistry, set()),
 ]
@@ -50,7 +51,14 @@ def test_no_blocking_method_stands_for_another_one(plain, trio):
     assert [member.__name__ for member in methods.values()] == list(methods)
 
 
-@pytest.mark.parametrize(("typed", "trio"), [(ProducerSettings, client.Producer), (ConsumerSettings, client.Consumer)])
+@pytest.mark.parametrize(
+    ("typed", "trio"),
+    [
+        (ProducerSettings, client.Producer),
+        (ConsumerSettings, client.Consumer),
+        (MembershipSettings, client.GroupMembership),
+    ],
+)
 def test_the_settings_are_the_same(typed, trio):
     known = {*signature(trio).parameters, *SecuritySettings.__annotations__} - {"bootstrap", "security"}
     assert get_annotations(typed).keys() == known
@@ -78,7 +86,9 @@ def test_the_asyncio_clients_have_the_same_methods_arguments_and_defaults(name):
 ONLY_CONSTRUCTORS = [client.Cluster, SchemaSerializer, SchemaDeserializer]
 
 
-@pytest.mark.parametrize("kind", [client.Producer, client.Consumer, client.Admin, SchemaRegistry, *ONLY_CONSTRUCTORS])
+@pytest.mark.parametrize(
+    "kind", [client.Producer, client.Consumer, client.Admin, client.GroupMembership, SchemaRegistry, *ONLY_CONSTRUCTORS]
+)
 def test_every_argument_has_a_rule(kind):
     methods = [("__init__", kind.__init__)] if kind in ONLY_CONSTRUCTORS else methods_to_check(kind)
     lacking = [

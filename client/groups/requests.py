@@ -1,0 +1,81 @@
+"""Sends the requests of a member's core to its coordinator, and reports what became of them."""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import Final, Protocol
+
+import trio
+
+from barnabas.client.coordinator import Coordinator
+from barnabas.client.errors import ClientError
+from barnabas.client.groups.member import Send
+from barnabas.client.network.connection import ConnectionLost
+from barnabas.protocol.message import RequestMessage, ResponseMessage
+
+_MOST_REQUESTS, _IN_SECONDS = 20, 1.0
+
+
+class Requester(Protocol):
+    """The part of a core that sends requests. See `Member`."""
+
+    def answered(self, request: RequestMessage, response: ResponseMessage, now: float) -> bool:
+        """The coordinator's answer. Returns True if another coordinator must be found."""
+        ...
+
+    def lost(self, request: RequestMessage, now: float) -> None:
+        """There was no answer."""
+        ...
+
+    def unsendable(self, request: RequestMessage, error: ClientError) -> None:
+        """The request cannot be sent, now or later."""
+        ...
+
+    def leave(self) -> RequestMessage | None:
+        """The request that tells the coordinator that this member leaves."""
+        ...
+
+
+class Requests:
+    """See the module's text."""
+
+    def __init__(self, coordinator: Coordinator, member: Requester) -> None:
+        self._coordinator: Final = coordinator
+        self._member: Final = member
+        self._sent: Final[deque[float]] = deque(maxlen=_MOST_REQUESTS)
+
+    async def send(self, action: Send) -> None:
+        """Send the request once."""
+        member, request = self._member, action.request
+        await self._keep_pace()
+        try:
+            response = await self._coordinator.request(
+                request, ResponseMessage, version=action.version, patience=action.timeout
+            )
+        except ConnectionLost:
+            member.lost(request, trio.current_time())
+        except ClientError as error:
+            if error.retriable:
+                member.lost(request, trio.current_time())
+            else:
+                member.unsendable(request, error)
+        else:
+            if member.answered(request, response, trio.current_time()):
+                self._coordinator.forget()
+
+    async def _keep_pace(self) -> None:
+        """Pause between requests, whatever the coordinator answers."""
+        earliest = self._sent[0] + _IN_SECONDS if len(self._sent) == _MOST_REQUESTS else 0.0
+        await trio.sleep_until(max(earliest, trio.current_time()))
+        self._sent.append(trio.current_time())
+
+    async def leave(self, patience: float) -> None:
+        """Tell the coordinator that this member leaves, if that works in so many seconds."""
+        request = self._member.leave()
+        if request is None:
+            return
+        with trio.move_on_after(patience, shield=True):
+            try:
+                await self._coordinator.request(request, ResponseMessage, patience=patience)
+            except (ConnectionLost, ClientError):
+                return  # its session will expire
