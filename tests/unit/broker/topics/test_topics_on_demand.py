@@ -179,7 +179,7 @@ async def test_internal_topics_get_the_configuration_of_their_coordinators(autoj
 async def test_the_share_coordinators_topic_is_created_once_the_cluster_has_share_groups(autojump_clock):
     async with trio.open_nursery() as nursery:
         house = House(nursery)
-        house.source.replay(FeatureLevelRecord("share.version", 1))
+        house.source.replay(FeatureLevelRecord(name="share.version", feature_level=1))
         await house.creation.create(["__share_group_state"])
     assert house.controller.created == [("__share_group_state", 50, 3)]
     assert {config.name: config.value for config in house.controller.asked[0].topics[0].configs} == {
