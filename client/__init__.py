@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from barnabas.client.admin.admin import Admin as Admin
     from barnabas.client.admin_types import NewTopic as NewTopic
     from barnabas.client.cluster import Cluster as Cluster
+    from barnabas.client.columns import Columns as Columns
     from barnabas.client.consumer.consumer import Consumer as Consumer
     from barnabas.client.consumer.fetcher import ConsumerRecord as ConsumerRecord
     from barnabas.client.deserializer import UndecodableRecord as UndecodableRecord
@@ -43,10 +44,17 @@ if TYPE_CHECKING:
     from barnabas.client.groups.membership import GroupMembership as GroupMembership
     from barnabas.client.groups.membership_types import GroupAssignment as GroupAssignment
     from barnabas.client.groups.membership_types import JoinedMember as JoinedMember
+    from barnabas.client.producer.column_receipts import ColumnsMetadata as ColumnsMetadata
     from barnabas.client.producer.producer import Producer as Producer
     from barnabas.client.producer.receipts import RecordMetadata as RecordMetadata
     from barnabas.client.producer.transactions import ProducerFenced as ProducerFenced
     from barnabas.client.producer.transactions import TransactionAborted as TransactionAborted
+    from barnabas.client.statistics import BrokerStatistics as BrokerStatistics
+    from barnabas.client.statistics import ConsumerStatistics as ConsumerStatistics
+    from barnabas.client.statistics import Latency as Latency
+    from barnabas.client.statistics import PartitionStatistics as PartitionStatistics
+    from barnabas.client.statistics import ProducerStatistics as ProducerStatistics
+    from barnabas.client.statistics import Statistics as Statistics
 
 _HOMES: Final = {
     "Acl": "admin.acls",
@@ -60,16 +68,21 @@ _HOMES: Final = {
     "AssignorFailed": "errors",
     "AuthenticationFailed": "errors",
     "BrokerError": "errors",
+    "BrokerStatistics": "statistics",
     "ClientClosed": "errors",
     "ClientError": "errors",
     "Cluster": "cluster",
+    "Columns": "columns",
+    "ColumnsMetadata": "producer.column_receipts",
     "CommitFailed": "groups.committed",
     "ConfigurationError": "errors",
     "Consumer": "consumer.consumer",
     "ConsumerRecord": "consumer.fetcher",
+    "ConsumerStatistics": "statistics",
     "GroupAssignment": "groups.membership_types",
     "GroupMembership": "groups.membership",
     "JoinedMember": "groups.membership_types",
+    "Latency": "statistics",
     "LogTruncated": "errors",
     "MemberAssignment": "groups.assignor",
     "MemberSubscription": "groups.assignor",
@@ -77,11 +90,14 @@ _HOMES: Final = {
     "NoBrokersAvailable": "errors",
     "NoRegistryAvailable": "errors",
     "OffsetAndMetadata": "groups.committed",
+    "PartitionStatistics": "statistics",
     "Producer": "producer.producer",
     "ProducerFenced": "producer.transactions",
+    "ProducerStatistics": "statistics",
     "RecordMetadata": "producer.receipts",
     "SchemaRegistryError": "errors",
     "SerializationError": "errors",
+    "Statistics": "statistics",
     "TimedOut": "errors",
     "TransactionAborted": "producer.transactions",
     "UndecodableRecord": "deserializer",

@@ -17,9 +17,18 @@ import trio
 from barnabas.client.arguments import nouns
 from barnabas.client.arguments.checked import checked_settings
 from barnabas.client.background import Background
-from barnabas.client.errors import BrokerError, ClientClosed, ConfigurationError, NoBrokersAvailable, TimedOut, check
+from barnabas.client.errors import (
+    AuthenticationFailed,
+    BrokerError,
+    ClientClosed,
+    ConfigurationError,
+    NoBrokersAvailable,
+    TimedOut,
+    check,
+)
 from barnabas.client.metadata import ClusterView, Node, TopicView
 from barnabas.client.network.connection import CannotConnect, ClientConnection, ConnectionLost, WrongNode, connect
+from barnabas.client.network.traffic import Traffic
 from barnabas.client.retries import retry_pause
 from barnabas.client.security import SecuritySettings, security_of
 from barnabas.client.settings import settings_of
@@ -33,6 +42,8 @@ from barnabas.protocol.messages.metadata import MetadataRequest, MetadataRespons
 
 if TYPE_CHECKING:
     import ssl
+
+    from barnabas.client.statistics import Statistics
 
 M = TypeVar("M", bound=ResponseMessage)
 Address = tuple[str, int]
@@ -97,13 +108,14 @@ class Cluster(TrioClient):
         self.view: Final = ClusterView()
         self.request_timeout: Final = request_timeout
         self.rng: Final = rng or random.Random()
-        self._client_id: Final = client_id
+        self.client_id: Final = client_id
         self.metadata_max_age: Final = metadata_max_age
         secured = security_of(security)
         network = network or TcpNetwork()
         self._network: Final[Network] = network if secured.tls is None else _encrypted(network, secured.tls)
         self._credentials: Final = secured.credentials
         self._connections: Final[dict[tuple[Address, str], ClientConnection]] = {}
+        self._traffic: Final[dict[Address, Traffic]] = {}
         self._purposes = 0
         self.asked: Final = trio.Event()
         """Set when the first request goes to a broker."""
@@ -133,6 +145,13 @@ class Cluster(TrioClient):
         if self._nursery is None:
             check_trio()
         return Backoff(self.rng.random, self.request_timeout, what)
+
+    def statistics(self) -> Statistics:
+        """The figures of the connections to each broker. No broker is asked."""
+        from barnabas.client.statistics import Statistics  # noqa: PLC0415 - saves 5 ms at start
+
+        ids = {(node.host, node.port): node.id for node in self.view.nodes.values()}
+        return Statistics({host_port_text(*at): each.statistics(ids.get(at)) for at, each in self._traffic.items()})
 
     # -- connections and requests --------------------------------------------------------------------------------
 
@@ -265,18 +284,24 @@ class Cluster(TrioClient):
         host, port = address
         if self._nursery is None:
             raise ClientClosed("the client is not open: use it inside its `async with` block")
+        traffic = self._traffic.setdefault(address, Traffic())
         try:
             with trio.fail_after(_CONNECT_TIMEOUT):
                 return await connect(
                     self._network,
                     host,
                     port,
-                    self._client_id,
+                    self.client_id,
                     nursery=self._nursery,
                     request_timeout=self.request_timeout,
                     credentials=self._credentials,
+                    traffic=traffic,
                 )
+        except (CannotConnect, AuthenticationFailed):
+            traffic.errors += 1
+            raise
         except trio.TooSlowError:
+            traffic.errors += 1
             raise CannotConnect(host_port_text(host, port), f"no answer in {_CONNECT_TIMEOUT:g} s") from None
 
     def _forget_connection(self, key: tuple[Address, str], closed: ClientConnection) -> None:

@@ -66,6 +66,12 @@ class Deserializer(Generic[K, V]):
         self._of_key: Final = _Awaited(of_key) if is_async(of_key) else of_key
         self._of_value: Final = _Awaited(of_value) if is_async(of_value) else of_value
 
+    @property
+    def functions(self) -> tuple[Any, Any] | None:
+        """The two plain functions, each perhaps None. None if a deserializer needs whole records."""
+        both = (self._of_key, self._of_value)
+        return None if any(isinstance(each, RecordDeserializer) for each in both) else both
+
     def apply(self, batch: Iterator[ConsumerRecord], cursor: Cursor) -> Iterator[ConsumerRecord[K, V]]:
         """The records, each converted when it is taken. UndecodableRecord if a deserializer fails.
 

@@ -75,6 +75,15 @@ class Cursor:
         self.epoch = epoch
         """The leader epoch of the records up to here, or -1."""
 
+    @property
+    def is_at_end(self) -> bool:
+        """Whether everything that was wanted has been read."""
+        return self.end is not None and self.offset >= self.end
+
+    def pass_to(self, offset: int) -> None:
+        """There are no more records before this offset."""
+        self.offset = max(self.offset, offset if self.end is None else min(offset, self.end))
+
 
 UNKNOWN: Final = -1
 """The position is not known yet. The start or end of the log is looked up, as `auto_offset_reset` says."""
@@ -94,6 +103,7 @@ class Position:
         "failing_since",
         "fetch_epoch",
         "fetch_offset",
+        "log_offsets",
         "partition",
         "paused",
         "replica",
@@ -133,6 +143,8 @@ class Position:
         """The topic's id in the last fetch."""
         self.topic_ids: tuple[bytes, ...] = ()
         """The ids of the topics with this name that were read. A slow broker may still report an earlier one."""
+        self.log_offsets = (-1, -1, -1)
+        """The log start offset, high watermark and last stable offset in the last answer, or -1."""
         self.go_to(offset, epoch)
         self.reset = offset == UNKNOWN
 
@@ -166,7 +178,7 @@ class Position:
     @property
     def at_end(self) -> bool:
         """Whether everything that was wanted has been read."""
-        return self.end is not None and self.offset >= self.end
+        return self.cursor.is_at_end
 
     def __str__(self) -> str:
         at = "" if self.fetch_offset == UNKNOWN else f"@{self.fetch_offset}"

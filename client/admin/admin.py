@@ -46,6 +46,7 @@ from barnabas.protocol.acls import Acl, AclFilter
 
 if TYPE_CHECKING:
     from barnabas.client.admin.delegation_tokens import DelegationToken
+    from barnabas.client.statistics import Statistics
 
 
 @checked_arguments
@@ -87,6 +88,10 @@ class Admin(TrioClient):
         self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None
     ) -> bool | None:
         return await self.cluster.__aexit__(kind, error, tb) if self._owned else None
+
+    def statistics(self) -> Statistics:
+        """The figures of the connections to each broker. No broker is asked."""
+        return self.cluster.statistics()
 
     async def describe_cluster(self) -> ClusterDescription:
         """The brokers, including fenced ones if the cluster can list them."""

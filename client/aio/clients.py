@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Final
 
 from barnabas.client.admin.admin import Admin as TrioAdmin
 from barnabas.client.aio.asyncio_client import AsyncioClient
@@ -17,6 +17,8 @@ from barnabas.client.guest.waiting import Latch, in_trio
 from barnabas.client.positions import ConsumerRecord, K, V
 from barnabas.client.producer import producer
 
+_SENDING: Final = ("send", "send_soon", "send_columns", "send_columns_soon", "_send_plain")
+
 
 class Cluster(AsyncioClient, TrioCluster):
     """Connections that several asyncio clients share. Takes the arguments of `barnabas.client.Cluster`."""
@@ -26,7 +28,7 @@ class Admin(AsyncioClient, TrioAdmin):
     """`barnabas.client.Admin` for asyncio."""
 
 
-class Producer(AsyncioClient, producer.Producer[producer.K, producer.V], in_callers_task=("send", "send_soon")):
+class Producer(AsyncioClient, producer.Producer[producer.K, producer.V], in_callers_task=_SENDING):
     """`barnabas.client.Producer` for asyncio."""
 
     _new_event = Latch
@@ -72,7 +74,7 @@ class Consumer(AsyncioClient, TrioConsumer[K, V]):
         for place in starts.keys() & self.assignment:
             self._seek(place, starts[place])
 
-    _take_back: ClassVar = dict.fromkeys(("next_batch", "read"), _return_unheard)
+    _take_back: ClassVar = dict.fromkeys(("next_batch", "read", "next_columns", "read_columns"), _return_unheard)
 
 
 class GroupMembership(AsyncioClient, TrioMembership):

@@ -15,8 +15,8 @@ C = TypeVar("C", bound=type)
 Init = TypeVar("Init", bound=Callable[..., None])
 
 _NO_RULES: Final[Mapping[str, Rule]] = {}
-_FOR_EACH_RECORD: Final = ("send", "send_soon")
-"""These use `records` instead, which is faster."""
+_FOR_EACH_RECORD: Final = ("send", "send_soon", "send_columns", "send_columns_soon")
+"""These check their records themselves, which is faster."""
 
 
 def checked_arguments(client: C, own: Mapping[str, Rule] = _NO_RULES) -> C:

@@ -17,12 +17,14 @@ from barnabas.client.arguments.rules import (
     mapping,
     number,
     optional,
+    plain_function,
     positive_seconds,
     seconds,
     several,
     text,
     whole,
     wire_seconds,
+    wrong,
 )
 
 
@@ -39,6 +41,16 @@ def _bytes_limit(value: Any, name: str) -> Any:
     """The same for bytes, which are often a fraction of something."""
     found = number(value, name)
     return int(found) if math.isfinite(found) else found
+
+
+def _name_or_function(value: Any, name: str) -> Any:
+    return value if isinstance(value, str) else plain_function(value, name)
+
+
+def _traceable(value: Any, name: str) -> Any:
+    if not all(hasattr(each, "headers") for each in (value if isinstance(value, list | tuple) else [value])):
+        raise wrong(value, name, "a record, a list of records, or columns")
+    return value
 
 
 def text_or_whole(value: Any, name: str) -> Any:
@@ -69,6 +81,8 @@ _BY_TYPE: Final[Mapping[str, Rule]] = {
     "Literal['read_uncommitted', 'read_committed']": text,
     "Topics": nouns.subscription,
     "RebalanceCallback": function,
+    "AnyPartitioner": _name_or_function,
+    "Traceable": _traceable,
     "Iterable[str | Assignor]": nouns.strategy,
     "Protocols": nouns.protocols,
     "LeaderFunction": function,

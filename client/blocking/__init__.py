@@ -4,6 +4,7 @@ Each runs its trio client in a thread of its own, and adds no rules.
 """
 
 from barnabas.client.blocking.clients import Admin, Consumer, Producer, Receipt
+from barnabas.client.blocking.columns import ColumnsReceipt as ColumnsReceipt
 from barnabas.client.blocking.membership import GroupMembership
 from barnabas.client.groups.committed import OffsetAndMetadata as OffsetAndMetadata
 from barnabas.client.positions import ConsumerRecord as ConsumerRecord

@@ -11,8 +11,9 @@ import atexit
 import logging
 import os
 import sys
-from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+import time
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial, wraps
 from multiprocessing import parent_process, util
 from typing import TYPE_CHECKING, Any, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, Unpack
@@ -24,20 +25,26 @@ from barnabas.client.arguments import nouns
 from barnabas.client.arguments.rules import wrong
 from barnabas.client.blocking.callbacks import in_threads
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
+from barnabas.client.blocking.columns import ColumnsReceipt
 from barnabas.client.blocking.outbox import Outbox, Parcel
+from barnabas.client.columns import Columns
 from barnabas.client.consumer.consumer import Consumer as AsyncConsumer
+from barnabas.client.consumer.in_columns import MAX_IN_COLUMNS
 from barnabas.client.consumer.iteration import MAX_RECORDS
+from barnabas.client.consumer.observing import Traceable
 from barnabas.client.errors import ClientClosed, ClientError
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.groups.member import Generation
 from barnabas.client.offsets import Place
 from barnabas.client.positions import ConsumerRecord
+from barnabas.client.producer.column_receipts import ColumnsMetadata
+from barnabas.client.producer.columns import Given, HeaderColumn, TimestampColumn
 from barnabas.client.producer.producer import Producer as AsyncProducer
-from barnabas.client.producer.producer_batch import record_size
 from barnabas.client.producer.receipts import Receipt as AsyncReceipt
 from barnabas.client.producer.receipts import RecordMetadata
-from barnabas.client.producer.record_arguments import Headers, as_bytes, destination, header_list
+from barnabas.client.producer.record_arguments import Headers, destination, plain_record
 from barnabas.client.serializer import LookUpFirst, Serializers, serializers
+from barnabas.protocol.records.loops import plain_size
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -51,7 +58,7 @@ else:
 _log: Final = logging.getLogger("barnabas.client")
 P = ParamSpec("P")
 T = TypeVar("T")
-Records = TypeVar("Records", bound=list[Any] | None)
+Records = TypeVar("Records", bound=list[Any] | Columns[Any, Any] | None)
 
 
 def _waits(method: Callable[Concatenate[Any, P], Awaitable[T]]) -> Callable[Concatenate[BlockingClient[Any], P], T]:
@@ -213,15 +220,15 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         value_bytes: Any = value
         if self._serializers is not None:
             key_bytes, value_bytes = self._serialize(self._serializers, topic, key, value)
-        if key_bytes is not None and key_bytes.__class__ is not bytes:
-            key_bytes = as_bytes(key_bytes, "key", self._serializers)
-        if value_bytes is not None and value_bytes.__class__ is not bytes:
-            value_bytes = as_bytes(value_bytes, "value", self._serializers)
-        pairs = () if headers == () else header_list(headers)
-        size = record_size(key_bytes, value_bytes, pairs)
-        parcel = Parcel(topic, value_bytes, key_bytes, pairs, partition, timestamp, size)
+        pairs: Any = headers
+        size = plain_size(key_bytes, value_bytes, pairs)
+        if size < 0:
+            key_bytes, value_bytes, pairs, size = plain_record(key_bytes, value_bytes, pairs, self._serializers)
+        parcel = Parcel(topic, value_bytes, key_bytes, tuple(pairs), partition, timestamp, size)
         thread = self._opened
         if thread is not None and thread.is_here and (topic, partition) in self._known:
+            if (spans := thread.client._spans) is not None:
+                parcel.context = spans.here()
             try:
                 self._outbox.put(parcel)
                 return Receipt(thread, self._outbox, parcel)
@@ -246,6 +253,41 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         except LookUpFirst as missing:
             first = missing
         return self._thread.call(lambda _: by.apply_after(first, topic, key, value))
+
+    def send_columns(
+        self,
+        topic: str,
+        values: Iterable[WriteV],
+        *,
+        keys: Iterable[WriteK | None] | None = None,
+        headers: HeaderColumn | None = None,
+        partition: int | None = None,
+        timestamps: TimestampColumn | None = None,
+    ) -> ColumnsMetadata:
+        """Send many records, given as a list for each field, and wait until all of them have their result."""
+        return self.send_columns_soon(
+            topic, values, keys=keys, headers=headers, partition=partition, timestamps=timestamps
+        ).wait()
+
+    def send_columns_soon(
+        self,
+        topic: str,
+        values: Iterable[WriteV],
+        *,
+        keys: Iterable[WriteK | None] | None = None,
+        headers: HeaderColumn | None = None,
+        partition: int | None = None,
+        timestamps: TimestampColumn | None = None,
+    ) -> ColumnsReceipt:
+        """Send records like `send_columns`, but return a receipt as soon as the producer has taken them."""
+        topic, partition = destination(topic, partition)
+        given, by, thread = Given(values, keys, headers, timestamps), self._serializers, self._thread
+        while by is not None and (missing := given.serialize(topic, by)) is not None:
+            thread.call(lambda _: given.serialize_after(missing, topic, by))
+        records = given.plain(time.time_ns() // 1_000_000)
+        return ColumnsReceipt(thread, self._call(lambda producer: producer._send_plain(topic, records, partition)))
+
+    statistics = _looks(AsyncProducer.statistics)
 
     def flush(self) -> None:
         """Wait until every record that was sent is acknowledged or has failed."""
@@ -347,6 +389,7 @@ class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
     consumed_in_transaction = _looks(AsyncConsumer.consumed_in_transaction)
     with_epochs = _looks(AsyncConsumer.with_epochs)
     settle = _looks(AsyncConsumer.settle)
+    statistics = _looks(AsyncConsumer.statistics)
 
     @property
     def assignment(self) -> set[Place]:
@@ -400,15 +443,31 @@ class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
         """Up to `max_records` records as soon as there are any. Empty if none arrives within `max_wait` seconds."""
         return self._take(lambda consumer: consumer.read(max_records, max_wait))
 
+    def columns(self, max_records: int = MAX_IN_COLUMNS) -> Iterator[Columns[ReadK, ReadV]]:
+        """Iterate over records as columns, as `barnabas.client.Consumer.columns` does."""
+        return iter(partial(self.next_columns, max_records), None)
+
+    def next_columns(self, max_records: int = MAX_IN_COLUMNS) -> Columns[ReadK, ReadV] | None:
+        """The next item of `columns`, or None at the end of the iteration."""
+        return self._take(lambda consumer: consumer.next_columns(max_records))
+
+    def read_columns(self, max_records: int = MAX_IN_COLUMNS, max_wait: float = 1.0) -> Columns[ReadK, ReadV] | None:
+        """Like `next_columns`, but also returns None if no record arrives within `max_wait` seconds."""
+        return self._take(lambda consumer: consumer.read_columns(max_records, max_wait))
+
+    def traced(self, records: Traceable) -> AbstractContextManager[None]:
+        """`with consumer.traced(record):` continues the producer's trace in the block, as an OpenTelemetry span."""
+        return self._thread.client.traced(records)
+
     def _take(self, ask: Callable[[AsyncConsumer[Any, Any]], Awaitable[Records]]) -> Records:
-        """Get a list of records. If the caller is interrupted too late to cancel that, they are read again."""
+        """Get a list or columns. If the caller is interrupted too late to cancel that, they are read again."""
         thread = self._thread
-        taken: list[ConsumerRecord[Any, Any]] = []
+        taken: list[Any] = []
 
         async def take(consumer: AsyncConsumer[Any, Any]) -> Records:
             records = await ask(consumer)
-            if records is not None:
-                taken.extend(records)
+            if records:
+                taken.append(records)
             return records
 
         try:
@@ -416,7 +475,7 @@ class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
         except BaseException:
             if taken:
                 with suppress(ClientClosed):
-                    thread.look(partial(_give_back, taken))
+                    thread.look(partial(_give_back, taken[0]))
             raise
 
 
@@ -424,8 +483,11 @@ def _next_batch(consumer: AsyncConsumer[Any, Any]) -> Awaitable[bool]:
     return consumer._reading.next_batch()
 
 
-def _give_back(records: list[ConsumerRecord[Any, Any]], consumer: AsyncConsumer[Any, Any]) -> None:
-    firsts = {(record.topic, record.partition): record.offset for record in reversed(records)}
+def _give_back(records: list[ConsumerRecord[Any, Any]] | Columns[Any, Any], consumer: AsyncConsumer[Any, Any]) -> None:
+    if isinstance(records, Columns):
+        firsts = {(records.topic, records.partition): records.offsets[0]}
+    else:
+        firsts = {(record.topic, record.partition): record.offset for record in reversed(records)}
     for place in firsts.keys() & consumer.assignment:
         consumer.seek(*place, firsts[place])
 
@@ -440,6 +502,7 @@ class Admin(BlockingClient[AsyncAdmin]):
         """Run an async function that takes the trio admin client, and return its result."""
         return self._thread.call(ask)
 
+    statistics = _looks(AsyncAdmin.statistics)
     describe_cluster = _waits(AsyncAdmin.describe_cluster)
     list_topics = _waits(AsyncAdmin.list_topics)
     describe_topics = _waits(AsyncAdmin.describe_topics)

@@ -32,7 +32,7 @@ _PER_RECORD: Final = 200
 class Parcel:
     """A record in the outbox. When the producer has taken it, it has a `receipt` or an `error`."""
 
-    __slots__ = ("error", "headers", "key", "partition", "receipt", "size", "timestamp", "topic", "value")
+    __slots__ = ("context", "error", "headers", "key", "partition", "receipt", "size", "timestamp", "topic", "value")
 
     def __init__(
         self,
@@ -51,6 +51,8 @@ class Parcel:
         self.partition = partition
         self.timestamp = timestamp
         self.size = size + _PER_RECORD
+        self.context: Any = None
+        """The trace context of the user's thread, if the producer traces."""
         self.receipt: Receipt | None = None
         self.error: BaseException | None = None
 
@@ -122,7 +124,11 @@ class Outbox:
                 with self._room:
                     self._room.notify_all()
                 for parcel in parcels:
-                    await self.take(producer, parcel)
+                    if producer._spans is None:
+                        await self.take(producer, parcel)
+                    else:
+                        with producer._spans.within(parcel.context):
+                            await self.take(producer, parcel)
                     if parcel.error is not None:
                         self._refused = self._refused or parcel
                 self._carrying = False

@@ -13,6 +13,7 @@ from barnabas.client.consumer.subscribing import Topics
 from barnabas.client.deserializer import AnyDeserializer
 from barnabas.client.groups.assignor import Assignor
 from barnabas.client.groups.membership import AssignmentCallback, LeaderFunction, Protocols
+from barnabas.client.partitioner import AnyPartitioner
 from barnabas.client.producer.producer import Acks, CompressionName
 from barnabas.client.security import SecuritySettings
 from barnabas.client.serializer import AnySerializer
@@ -37,9 +38,11 @@ class ProducerSettings(SecuritySettings, Generic[WriteK, WriteV], total=False):
     request_timeout: float
     key_serializer: AnySerializer[WriteK] | None
     value_serializer: AnySerializer[WriteV] | None
+    partitioner: AnyPartitioner
     transactional_id: str | None
     transaction_timeout: float
     client_id: str
+    tracing: bool | None
 
 
 class ConsumerSettings(SecuritySettings, Generic[ReadK, ReadV], total=False):
@@ -72,6 +75,7 @@ class ConsumerSettings(SecuritySettings, Generic[ReadK, ReadV], total=False):
     request_timeout: float
     client_rack: str
     client_id: str
+    tracing: bool | None
 
 
 class MembershipSettings(SecuritySettings, total=False):

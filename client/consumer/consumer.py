@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from contextlib import AsyncExitStack
+from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Literal, Self, Unpack
 
@@ -18,7 +19,9 @@ from barnabas.client.consumer.committing import Committing
 from barnabas.client.consumer.current_batch import BatchInHand
 from barnabas.client.consumer.fetch_task import FetchConfig, FetchTask
 from barnabas.client.consumer.fetcher import Fetching, FetchingConfig, OffsetReset
+from barnabas.client.consumer.in_columns import InColumns
 from barnabas.client.consumer.iteration import Iteration
+from barnabas.client.consumer.observing import Observing
 from barnabas.client.consumer.positioning import Positioning
 from barnabas.client.consumer.subscribing import Subscribing, Topics
 from barnabas.client.deserializer import AnyDeserializer, Deserializer
@@ -26,6 +29,7 @@ from barnabas.client.errors import ConfigurationError
 from barnabas.client.positions import K, V
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.settings import settings_of
+from barnabas.client.tracing import spans_for
 from barnabas.client.wrong_loop import TrioClient
 
 if TYPE_CHECKING:
@@ -34,7 +38,15 @@ if TYPE_CHECKING:
 
 
 @checked_arguments
-class Consumer(TrioClient, Subscribing[K, V], Positioning[K, V], Committing[K, V], Iteration[K, V]):
+class Consumer(
+    TrioClient,
+    Subscribing[K, V],
+    Positioning[K, V],
+    Committing[K, V],
+    Iteration[K, V],
+    InColumns[K, V],
+    Observing[K, V],
+):
     """Reads the partitions that its group assigns, or those that you choose with `assign`. Open it with `async with`.
     Only one task at a time may iterate.
 
@@ -74,6 +86,7 @@ class Consumer(TrioClient, Subscribing[K, V], Positioning[K, V], Committing[K, V
         request_timeout: float = 30.0,
         client_rack: str = "",
         client_id: str = "barnabas-consumer",
+        tracing: bool | None = None,
         **security: Unpack[SecuritySettings],
     ) -> None:
         """Args, named as Kafka's settings; times in seconds, sizes in bytes:
@@ -106,6 +119,8 @@ class Consumer(TrioClient, Subscribing[K, V], Positioning[K, V], Committing[K, V
         check_crcs: whether the checksum of each batch is verified.
         request_timeout: how long a broker has for an answer.
         client_rack: where this consumer runs. Leaders may then name a closer replica to read from (KIP-392).
+        tracing: whether `traced` makes OpenTelemetry spans. By default it does if the program has set a tracer provider
+            when it opens the consumer.
         security: TLS and SASL, see SecuritySettings.
         """
         self._stack: Final = AsyncExitStack()
@@ -123,6 +138,7 @@ class Consumer(TrioClient, Subscribing[K, V], Positioning[K, V], Committing[K, V
             raise ConfigurationError(f"fetch_max_wait={fetch_max_wait:g}; it must be from 0 to below request_timeout")
         self._offset_reset = auto_offset_reset
         self._was_opened = False
+        self._find_spans: Final = partial(spans_for, tracing, self.cluster.client_id, group)
         self._warns_of_auto_commit = enable_auto_commit and group is not None
         self._read_committed = isolation_level == "read_committed"
         self._fetching = Fetching(FetchingConfig(auto_offset_reset, max_buffered, check_crcs), self.cluster.rng.random)
@@ -181,6 +197,7 @@ class Consumer(TrioClient, Subscribing[K, V], Positioning[K, V], Committing[K, V
     async def __aenter__(self) -> Self:
         if self._was_opened and self._membership is not None:
             raise ConfigurationError("a consumer with a group can be opened only once: create a new one")
+        self._spans = self._find_spans()
         self._was_opened = True
         if self._owned:
             await self._stack.enter_async_context(self.cluster)

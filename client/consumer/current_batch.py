@@ -1,8 +1,8 @@
 """The batch that a consumer is returning record by record, even while its partition moves to another member.
 
-A record, or a list, counts as consumed only when the user asks for the next one. If a partition must be given up, no
-more of its records are returned, and the rest of the current batch is set aside. The code that takes the partition away
-waits a limited time until the user is done with the current record.
+A record, a list, or columns count as consumed only when the user asks for the next one. If a partition must be given
+up, no more of its records are returned, and the rest of the current batch is set aside. The code that takes the
+partition away waits a limited time until the user is done with the current record.
 """
 
 from __future__ import annotations
@@ -14,6 +14,8 @@ from typing import Final, Generic
 
 import trio
 
+from barnabas.client.columns import Columns
+from barnabas.client.consumer.column_reader import ColumnReader, columns_of
 from barnabas.client.consumer.fetcher import Fetching
 from barnabas.client.deserializer import Deserializer, Interruptible, UndecodableRecord
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
@@ -41,6 +43,12 @@ class BatchInHand(Generic[K, V]):
         self.subscribed = False
         self._fetching: Final = fetching
         self._deserializer: Final = deserializer
+        functions = deserializer.functions
+        self._column_reader: Final = (
+            None if functions is None else ColumnReader(*functions, check_crcs=fetching.checks_crcs)
+        )
+        self._columns: Columns[K, V] | None = None
+        """Those that `_find` has just read."""
         self._came_back: Final = came_back
         self._fetch_more: Final = fetch_more
         self._position: Position | None = None
@@ -71,9 +79,11 @@ class BatchInHand(Generic[K, V]):
 
     # -- the user ------------------------------------------------------------------------------------------------
 
-    async def next_batch(self, until: float = inf) -> bool:
+    async def next_batch(self, until: float = inf, *, in_columns: int = 0) -> bool:
         """The user is done with the batch: get the next one. Returns whether there is one by this time (trio's clock).
         Raises ClientError, and StopAsyncIteration if there will be no more.
+
+        `in_columns`: read up to this many records as columns instead, where that is possible.
         """
         self._done()
         await trio.lowlevel.checkpoint()
@@ -81,7 +91,7 @@ class BatchInHand(Generic[K, V]):
         self._came_back()
         self._waiting = True
         try:
-            return await self._find_batch(until)
+            return await self._find_batch(until, in_columns)
         finally:
             self._waiting = False
 
@@ -124,6 +134,17 @@ class BatchInHand(Generic[K, V]):
             self._hand_out(records, most)
         return records
 
+    async def take_columns(self, most: int, until: float) -> Columns[K, V] | None:
+        """At most this many records of one partition, and maybe none. None if no batch has arrived by `until`."""
+        if (self._position is None or self._handed) and not await self.next_batch(until, in_columns=most):
+            return None
+        columns, self._columns = self._columns, None
+        if columns is not None:
+            return columns
+        records: list[ConsumerRecord[K, V]] = []
+        self._hand_out(records, None if most == inf else most)
+        return columns_of(self._cursor, records)
+
     def _is_worth_waiting(self, most: int) -> bool:
         fetching = self._fetching
         done = not self.is_open or self._leaving or fetching.is_full or (self.by_hand and fetching.finished)
@@ -165,11 +186,11 @@ class BatchInHand(Generic[K, V]):
         if error is not None:
             raise error
 
-    async def _find_batch(self, until: float) -> bool:
+    async def _find_batch(self, until: float, in_columns: int) -> bool:
         while True:
             self._arrived = trio.Event()
             await self._look_up(until)
-            if self._find():
+            if self._find(in_columns):
                 return True
             if trio.current_time() >= until:
                 return False
@@ -191,7 +212,7 @@ class BatchInHand(Generic[K, V]):
             and position.place not in self._dropped
         )
 
-    def _find(self) -> bool:
+    def _find(self, in_columns: int = 0) -> bool:
         """Whether there is a current batch after this call. StopAsyncIteration if there will be no more."""
         if not self.is_open:
             raise ClientClosed("the consumer is not open: use it inside its `async with` block")
@@ -205,9 +226,12 @@ class BatchInHand(Generic[K, V]):
             if self._put_aside is not None:
                 return False
         buffered = self._fetching.buffered
-        found = self._fetching.next_batch()
+        has_columns = bool(in_columns) and self._find_columns(in_columns)
+        found = None if has_columns else self._fetching.next_batch()
         if self._fetching.buffered < buffered:
             self._fetch_more()
+        if has_columns:
+            return True
         if found is not None:
             self._position, batch = found
             self._cursor, self._left = self._position.cursor, self._fetching.last_count
@@ -218,6 +242,20 @@ class BatchInHand(Generic[K, V]):
         if self.by_hand and self._fetching.finished:
             raise StopAsyncIteration
         return False
+
+    def _find_columns(self, most: int) -> bool:
+        """Read columns, and count them as handed out. False if the next records, if any, must be read one by one."""
+        if self._column_reader is None or (found := self._fetching.next_batches()) is None:
+            return False
+        position, batches = found
+        cursor, start = position.cursor, position.offset
+        self._columns = self._column_reader.read(batches, cursor, most)
+        if self._columns is None:
+            return False
+        self._position, self._cursor, self._begun_at, self._left = position, cursor, start, 0
+        self.batch, self._handed = iter(()), {position: (cursor, start)}
+        self.handed_out.add(position.place)
+        return True
 
     def _go_on_with_put_aside(self) -> bool:
         if self._put_aside is None or _waits(self._put_aside[2]):

@@ -281,7 +281,7 @@ def _answers(
     if response.error_code != ErrorCode.NONE:
         return {(topic, number): new(error_code=response.error_code) for topic, _, number in wanted}
     names = {topic_id: topic for topic, topic_id, _ in wanted}
-    answers = {} if plan.full else {(topic, number): new() for topic, _, number in wanted}
+    answers = {} if plan.full else {(topic, number): new(high_watermark=-1) for topic, _, number in wanted}
     for topic in response.responses:
         name = topic.topic or names.get(topic.topic_id, "")
         answers.update(((name, p.partition_index), p) for p in topic.partitions)

@@ -31,6 +31,7 @@ from typing import Final, Literal
 import msgspec
 
 from barnabas.client.consumer.aborted_transactions import without_aborted as without_aborted
+from barnabas.client.consumer.counts import FetchCounts
 from barnabas.client.consumer.record_reader import read_records, with_append_time
 from barnabas.client.errors import BrokerError, ClientError, LogTruncated, UnreadableRecords, may_pass
 from barnabas.client.metadata import ClusterView, Node
@@ -106,6 +107,7 @@ class Fetching:
         self.last_count = 0
         """The number of records in the last batch that was returned."""
         self._failures: deque[ClientError] = deque()
+        self.counts: Final = FetchCounts()
 
     # -- the user's side -----------------------------------------------------------------------------------------
 
@@ -129,6 +131,7 @@ class Fetching:
         known = self._positions[place]
         position = Position(*place, offset, known.end, epoch=epoch)
         position.paused = known.paused
+        position.log_offsets = known.log_offsets
         self.add([position])
 
     def refuse(self, place: Place, error: ClientError) -> None:
@@ -162,6 +165,11 @@ class Fetching:
     def assigned(self) -> set[Place]:
         """The partitions that are read."""
         return set(self._positions)
+
+    @property
+    def positions(self) -> Collection[Position]:
+        """The positions in these partitions."""
+        return self._positions.values()
 
     @property
     def offsets(self) -> dict[Place, int]:
@@ -201,17 +209,31 @@ class Fetching:
         """Whether this position is still the current one for its partition."""
         return self._positions.get(position.place) is position
 
+    @property
+    def checks_crcs(self) -> bool:
+        """Whether the checksum of each batch is to be verified."""
+        return self._config.check_crcs
+
     def next_batch(self) -> tuple[Position, Iterator[ConsumerRecord]] | None:
         """The records of the next fetched batch, and their place. None if there is none.
 
         If a partition has failed, raises its error once, and again if no other partition is left to wait for.
         """
+        if (found := self.next_batches()) is None:
+            return None
+        position, batches = found
+        batch, skipped = batches.popleft()
+        self.last_count = batch.records_count
+        return position, self._records(position, position.cursor, batch, skipped)
+
+    def next_batches(self) -> tuple[Position, deque[tuple[RecordBatch, bool]]] | None:
+        """Like `next_batch`, for a caller that reads a partition's batches itself, and removes those that it has read.
+
+        Each batch comes with whether to skip it.
+        """
         for chunk in [chunk for chunk in self._chunks if not chunk.position.paused]:
-            position = chunk.position
-            if chunk.batches and not position.at_end:
-                batch, skipped = chunk.batches.popleft()
-                self.last_count = batch.records_count
-                return position, self._records(position, position.cursor, batch, skipped)
+            if chunk.batches and not chunk.position.at_end:
+                return chunk.position, chunk.batches
             self._chunks.remove(chunk)
             self._buffered -= chunk.size
         if self._failures:
@@ -236,8 +258,7 @@ class Fetching:
             position.error = UnreadableRecords(f"{place}, batch at offset {batch.base_offset}: {error}")
             self._drop(position)
             raise position.error.again() from None
-        done = batch.next_offset if cursor.end is None else min(batch.next_offset, cursor.end)
-        cursor.offset = max(cursor.offset, done)
+        cursor.pass_to(batch.next_offset)
 
     def _drop(self, position: Position) -> None:
         """Drop the partition's later records, which would otherwise be returned as if there were no gap."""
@@ -385,6 +406,8 @@ class Fetching:
 
     def _take(self, position: Position, answer: FetchResponse.PartitionData, now: float) -> None:
         position.attempts, position.warned = 0, False
+        if answer.high_watermark >= 0:
+            position.log_offsets = (answer.log_start_offset, answer.high_watermark, answer.last_stable_offset)
         if not position.topic_ids and position.asked_id != ZERO_UUID:
             position.topic_ids = (position.asked_id,)
         if answer.preferred_read_replica >= 0:
@@ -407,6 +430,7 @@ class Fetching:
             self._buffered += size
             read = deque(without_aborted(batches, answer.aborted_transactions))
             self._chunks.append(_Chunk(position, read, size))
+            self.counts.fetched(read, size)
 
     def _refused(self, position: Position, code: ErrorCode, now: float) -> bool:
         """Whether to look up the partition's leader."""
@@ -486,6 +510,7 @@ class Fetching:
         if not position.attempts:
             position.failing_since = now
         position.trouble = str(why)
+        self.counts.retries += 1
         position.retry_at = now + retry_pause(position.attempts, self._jitter())
         position.attempts += 1
 

@@ -23,6 +23,7 @@ import trio
 
 from barnabas.client.callbacks import result_of
 from barnabas.client.cluster import Cluster
+from barnabas.client.consumer.counts import GroupCounts
 from barnabas.client.consumer.fetcher import Fetching, OffsetReset, Position
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import BrokerError, ClientClosed, ClientError, ConfigurationError, TimedOut, may_pass
@@ -182,6 +183,7 @@ class Membership:
         self._fetching: Final = fetching
         self._reader: Final = reader
         self._coordinator: Final = Coordinator(cluster, CoordinatorKind.GROUP, config.group)
+        self.counts: Final = GroupCounts()
         self._committing: Final = trio.Lock()
         self._losses = 0
         """How often partitions were lost. Others may have committed since, so earlier offsets must not be committed any
@@ -345,6 +347,7 @@ class Membership:
         starts = {place: at for place, at in (committed | fresh).items() if place in places}
         self._fetching.add(Position(*place, at.offset, epoch=at.leader_epoch) for place, at in starts.items())
         self._fetching.withheld.update(places)
+        self.counts.partitions_changed(self._generation().epoch)
         await _call(self._config.on_assigned, places)
         self._fetching.withheld.difference_update(places)
         if self._config.offset_reset == "none":
@@ -413,6 +416,8 @@ class Membership:
         """See `GroupHost`."""
         config = self._config
         self._losses += lost
+        self.counts.partitions_lost += len(places) if lost else 0
+        self.counts.partitions_changed(-1 if lost else self._generation().epoch)
         await self._reader.rest(places, 0.0 if lost else config.max_poll_interval)
         if not lost and config.auto_commit:
             offsets = self._reader.consumed(with_record_in_hand=False)
@@ -437,6 +442,14 @@ class Membership:
         """Commit these offsets. Raises the BrokerError of the first refused partition, CommitFailed, or TimedOut."""
         if not offsets:
             return
+        try:
+            await self._commit(offsets)
+        except ClientError:
+            self.counts.commits_failed += 1
+            raise
+        self.counts.commits += 1
+
+    async def _commit(self, offsets: Mapping[Place, OffsetAndMetadata]) -> None:
         backoff = self._cluster.backoff(f"commit of group {self._config.group}")
         async with self._committing:
             losses = self._losses

@@ -16,6 +16,7 @@ import trio
 from barnabas.client.errors import AuthenticationFailed
 from barnabas.client.network.connection_core import ConnectionCore, OpenRequest
 from barnabas.client.network.login_network import LoginNetwork
+from barnabas.client.network.traffic import Traffic
 from barnabas.net.addresses import host_port_text
 from barnabas.net.frames import FrameReader, FrameTooLarge
 from barnabas.net.send_queue import SendQueue
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
 DEFAULT_REQUEST_TIMEOUT: Final = 30.0
 DEFAULT_CONNECT_TIMEOUT: Final = 10.0
 _MAX_FRAME_BYTES: Final = 0x7FFFFFFF
+_LENGTH_BYTES: Final = 4
 _BEFORE_YIELD: Final = 64
 _SOFTWARE_NAME: Final = "barnabas"
 _LINE_ENDS: Final = int.from_bytes(b"\r\n\r\n", "big")
@@ -73,10 +75,11 @@ class RequestTimedOut(ConnectionLost):
 class Reply:
     """A request that was sent. `await reply.wait()` returns its response. Only one task may call it, once."""
 
-    __slots__ = ("_result", "_task", "request")
+    __slots__ = ("_result", "_task", "request", "sent_at")
 
-    def __init__(self, request: OpenRequest) -> None:
+    def __init__(self, request: OpenRequest, sent_at: float) -> None:
         self.request: Final = request
+        self.sent_at: Final = sent_at
         self._task: trio.lowlevel.Task | None = None
         self._result: ResponseMessage | ConnectionLost | None = None
 
@@ -119,9 +122,10 @@ class ClientConnection:
         client_id: str,
         request_timeout: float = DEFAULT_REQUEST_TIMEOUT,
         max_response_bytes: int = _MAX_FRAME_BYTES,
+        traffic: Traffic | None = None,
     ) -> None:
         """`nursery` runs the reader, and a writer while the socket is full. If it is cancelled, the connection
-        closes.
+        closes. `traffic` counts for a client's statistics.
         """
         self.address: Final = transport.peer
         """The node's `host:port`."""
@@ -133,6 +137,9 @@ class ClientConnection:
         self.close_reason: str | None = None
         self.fresh_until = float("inf")
         """From this time on (trio's clock) the connection should be retired, because the login will soon expire."""
+        self._traffic: Final = traffic
+        if traffic is not None:
+            traffic.opened += 1
         self._retired = False
         self._answered = False
         self.request_timeout = request_timeout
@@ -179,7 +186,10 @@ class ClientConnection:
         sent_at = max(trio.current_time(), self._muted_until)
         deadline = sent_at + (self.request_timeout if request_timeout is None else request_timeout)
         opened, parts = self._core.send(message, version, deadline)
-        reply = self._replies[opened] = Reply(opened)
+        reply = self._replies[opened] = Reply(opened, sent_at)
+        if self._traffic is not None:
+            self._traffic.requests += 1
+            self._traffic.in_flight += 1
         if deadline < self._deadline.deadline:
             self._deadline.deadline = deadline
         self._write(parts)
@@ -189,6 +199,8 @@ class ClientConnection:
         """Send a request that gets no response: Produce with acks=0."""
         self._check_open()
         _, parts = self._core.send(message, version, float("inf"), answered=False)
+        if self._traffic is not None:
+            self._traffic.requests += 1
         self._write(parts)
 
     async def wait_sent(self) -> None:
@@ -224,7 +236,7 @@ class ClientConnection:
 
     def close(self, why: str = "closed by us") -> None:
         """Close at once; open requests raise ConnectionLost. May be called again."""
-        self._end(ConnectionLost(self.address, why))
+        self._end(ConnectionLost(self.address, why), is_error=False)
 
     async def negotiate(self) -> None:
         """Ask the node which versions it serves (ApiVersions), so that `request` can choose."""
@@ -292,15 +304,20 @@ class ClientConnection:
 
     async def _receive(self) -> None:
         frames, transport, core, replies = self._frames, self._transport, self._core, self._replies
-        received = 0
+        received, traffic = 0, self._traffic
         while not self.closed:
             if frames.frames:
-                request, response = core.receive(frames.frames.popleft())
+                request, response = core.receive(frame := frames.frames.popleft())
                 self._answered = True
                 if throttle_ms := getattr(response, "throttle_time_ms", 0):
                     pause = min(throttle_ms / 1000, _LONGEST_PAUSE)
                     self._muted_until = max(self._muted_until, trio.current_time() + pause)
-                replies.pop(request).finish(response)
+                    if traffic is not None:
+                        traffic.throttled += pause
+                reply = replies.pop(request)
+                if traffic is not None:
+                    traffic.answered(request.api_key, _LENGTH_BYTES + len(frame), trio.current_time() - reply.sent_at)
+                reply.finish(response)
                 if self._retired:
                     self._close_if_retired()
                 received += 1
@@ -346,6 +363,8 @@ class ClientConnection:
             count = self._transport.send_nowait(parts)
             queue.sent(count)
             self._sent += count
+            if self._traffic is not None:
+                self._traffic.bytes_sent += count
             if count < sum(map(len, parts)):
                 return
 
@@ -380,9 +399,11 @@ class ClientConnection:
         if not self._replies and not self._queue.size:
             self.close(_RETIRED)
 
-    def _end(self, error: ConnectionLost) -> None:
+    def _end(self, error: ConnectionLost, *, is_error: bool = True) -> None:
         if self.closed:
             return
+        if self._traffic is not None:
+            self._traffic.ended(len(self._replies), is_error=is_error, is_timeout=isinstance(error, RequestTimedOut))
         self.closed = True
         self.close_reason = error.why
         self._transport.close()
@@ -409,6 +430,7 @@ async def connect(
     negotiate: bool = True,
     max_response_bytes: int = _MAX_FRAME_BYTES,
     credentials: Credentials | None = None,
+    traffic: Traffic | None = None,
 ) -> ClientConnection:
     """Connect to a node. By default, also ask for its versions. With credentials, log in.
 
@@ -433,6 +455,7 @@ async def connect(
         client_id=client_id,
         request_timeout=request_timeout,
         max_response_bytes=max_response_bytes,
+        traffic=traffic,
     )
     try:
         if negotiate:

@@ -26,27 +26,30 @@ records in ms.
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from enum import Enum
+from itertools import accumulate
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from barnabas.client.errors import BrokerError, ClientError, TimedOut
+from barnabas.client.producer.counts import SendCounts
 from barnabas.client.producer.producer_batch import Batch as Batch
-from barnabas.client.producer.producer_batch import InPieces, copied, of_at_most
+from barnabas.client.producer.producer_batch import Fields, InPieces, Pairs, copied, of_at_most
 from barnabas.client.producer.producer_batch import Written as Written
 from barnabas.client.producer.producer_batch import record_size as record_size
-from barnabas.client.producer.record_writer import Fields, write_batch
 from barnabas.client.retries import retry_pause
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.records.batch import BATCH_OVERHEAD
+from barnabas.protocol.records.builder import build_from_columns
 from barnabas.protocol.records.compression import Compression
 from barnabas.protocol.types import Buffer
 
 if TYPE_CHECKING:
-    from barnabas.protocol.records.builder import Headers
+    from barnabas.client.producer.columns import Plain
 
 _SEQUENCES: Final = 1 << 31
 _MAX_EPOCH: Final = 0x7FFF
@@ -133,6 +136,7 @@ class Batcher:
         """Whether the transaction has sent anything."""
         self.lost_records = 0
         """The number of records that have failed so far."""
+        self.counts: Final = SendCounts()
         self.last_loss: ClientError | None = None
         self.failure: ClientError | None = None
         """The reason why the transaction can only be aborted."""
@@ -146,7 +150,7 @@ class Batcher:
         timestamp: int,
         key: Buffer | None,
         value: Buffer | None,
-        headers: Headers,
+        headers: Pairs,
         size: int,
         now: float,
     ) -> tuple[Batch, int, bool]:
@@ -159,26 +163,52 @@ class Batcher:
             key = copied(key, "key")
         if value is not None and value.__class__ is not bytes:
             value = copied(value, "value")
-        if headers:
-            headers = [
-                (name, None if content is None else copied(content, f"header {name}")) for name, content in headers
-            ]
+        queue = self._open.get((topic, partition))
+        if queue is None or (batch := queue.batches[-1]).closed or batch.size + size > queue.room:
+            batch = self._new_batch(topic, partition, now)
+        index = batch.count
+        batch.count = index + 1
+        batch.timestamps.append(timestamp)
+        batch.keys.append(key)
+        batch.values.append(value)
+        batch.headers.append(headers)
+        batch.size += size
+        self.buffered += size
+        return batch, index, not index
+
+    def extend(self, topic: str, partition: int, records: Plain, now: float) -> list[tuple[Batch, int, int]]:
+        """Add records, into the same batches as `append` would. Returns each of these batches, with the index in it of
+        the first record that was added, and the number of records. A batch is new if that index is 0.
+        """
+        before = list(accumulate(records.sizes, initial=0))
+        runs: list[tuple[Batch, int, int]] = []
+        start = 0
+        while start < len(records.sizes):
+            queue = self._open.get((topic, partition))
+            if queue is None or (batch := queue.batches[-1]).closed or batch.size + records.sizes[start] > queue.room:
+                batch = self._new_batch(topic, partition, now)
+            room = self._open[topic, partition].room - batch.size
+            stop = max(bisect_right(before, before[start] + room, start) - 1, start + 1)
+            runs.append((batch, batch.count, stop - start))
+            batch.count += stop - start
+            batch.timestamps.extend(records.timestamps[start:stop])
+            batch.keys.extend(records.keys[start:stop])
+            batch.values.extend(records.values[start:stop])
+            batch.headers.extend(records.headers[start:stop])
+            batch.size += before[stop] - before[start]
+            start = stop
+        self.buffered += before[-1]
+        return runs
+
+    def _new_batch(self, topic: str, partition: int, now: float) -> Batch:
         place = (topic, partition)
         queue = self._queues.get(place)
         if queue is None:
             queue = self._queues[place] = _Queue(self._room)
-        batch = queue.batches[-1] if queue.batches else None
-        if new := batch is None or batch.closed or batch.size + size > queue.room:
-            batch = Batch(topic, partition, now, now + self._config.delivery_timeout)
-            queue.batches.append(batch)
-            self._open[place] = queue
-        assert batch is not None
-        index = batch.count
-        batch.count = index + 1
-        batch.records.append((timestamp, key, value, headers))  # type: ignore[arg-type]  # copied above
-        batch.size += size
-        self.buffered += size
-        return batch, index, new
+        batch = Batch(topic, partition, now, now + self._config.delivery_timeout)
+        queue.batches.append(batch)
+        self._open[place] = queue
+        return batch
 
     # -- out -----------------------------------------------------------------------------------------------------
 
@@ -186,6 +216,11 @@ class Batcher:
     def pending(self) -> int:
         """Batches that have not ended."""
         return sum(len(queue.batches) for queue in self._open.values())
+
+    @property
+    def pending_records(self) -> int:
+        """The records in these batches."""
+        return sum(batch.count for queue in self._open.values() for batch in queue.batches)
 
     @property
     def needs_producer_id(self) -> bool:
@@ -241,20 +276,23 @@ class Batcher:
                 return False
             self.wrote = True
             batch.data, batch.closed = self._build(queue, batch), True
-            batch.records = []
+            batch.clear()
+        if batch.attempts:
+            self.counts.records_retried += batch.count
         batch.attempts += 1
         batch.in_flight = True
         return True
 
     def _build(self, queue: _Queue, batch: Batch) -> bytearray:
         compression, transactional = self._config.compression, self._config.transactional
+        columns = (batch.timestamps, batch.keys, batch.values, batch.headers)
         if not self._config.idempotent:
-            return write_batch(batch.records, compression, transactional=transactional)
+            return build_from_columns(*columns, compression, transactional=transactional)
         if queue.producer is None:
             assert self._identity is not None
             queue.producer = _Producer(*self._identity)
-        return write_batch(
-            batch.records,
+        return build_from_columns(
+            *columns,
             compression,
             producer_id=queue.producer.id,
             producer_epoch=queue.producer.epoch,
@@ -322,8 +360,8 @@ class Batcher:
     def _begin_anew(self, batch: Batch, why: ClientError, now: float) -> None:
         """Send the batch again as the first one of a higher epoch."""
         queue = self._open[batch.topic, batch.partition]
-        batch.records, batch.data = list(batch.read_back()), None
-        batch.perhaps_written = False
+        batch.fill(batch.read_back())
+        batch.data, batch.perhaps_written = None, False
         self._raise_epoch(queue)
         self._retry(batch, why, now)
 
@@ -372,6 +410,7 @@ class Batcher:
         queue.batches.popleft()
         queue.batches.extendleft(piece for piece, _ in reversed(pieces))
         self.buffered += sum(piece.size for piece, _ in pieces) - batch.size
+        self.counts.batches_split += 1
         batch.outcome = InPieces(tuple(piece for piece, _ in pieces))
         batch.data, batch.in_flight = None, False
         for piece, error in pieces:
@@ -427,10 +466,13 @@ class Batcher:
         if isinstance(outcome, ClientError):
             self.lost_records += batch.count
             self.last_loss = outcome
+        else:
+            self.counts.written(batch)
         was_sent = batch.data is not None
         if batch.whole is not batch:
             self._judge_pieces([other for other in queue.batches if other.whole is batch.whole], outcome)
-        batch.data, batch.records = None, []  # receipts keep the batch, but its bytes are no longer needed
+        batch.data = None  # receipts keep the batch, but its records are no longer needed
+        batch.clear()
         if queue.room < self._room and isinstance(outcome, Written) and 2 * batch.size > queue.room:
             queue.room = min(queue.room + (queue.room >> _GROWTH) + 1, self._room)
         if self._config.transactional and not isinstance(outcome, Written):

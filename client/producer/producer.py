@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from math import inf
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NoReturn, Self, Unpack
 
 import trio
+from msgspec.structs import asdict
 
 from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.background import Background
@@ -18,19 +19,23 @@ from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
 from barnabas.client.metadata import TopicView
 from barnabas.client.offsets import Place
-from barnabas.client.partitioner import StickyPartitioner, partition_for_key
+from barnabas.client.partitioner import AnyPartitioner, Partitioner, StickyPartitioner, partition_for_key
 from barnabas.client.positions import OffsetAndMetadata
 from barnabas.client.producer.accumulator import Batcher, BatcherConfig
-from barnabas.client.producer.producer_batch import record_size
+from barnabas.client.producer.column_receipts import ColumnsMetadata, ColumnsReceipt, Run
+from barnabas.client.producer.columns import Given, HeaderColumn, Plain, TimestampColumn
 from barnabas.client.producer.receipts import Event
 from barnabas.client.producer.receipts import Receipt as Receipt
 from barnabas.client.producer.receipts import RecordMetadata as RecordMetadata
-from barnabas.client.producer.record_arguments import Headers, as_bytes, destination, header_list, timestamp_ms
+from barnabas.client.producer.record_arguments import Headers, destination, plain_record, timestamp_ms
 from barnabas.client.producer.sender import Sender
+from barnabas.client.producer.traced import end_with_record, end_with_runs
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.serializer import AnySerializer, LookUpFirst, serializers
 from barnabas.client.settings import check_acks, check_at_least, check_compression, settings_of
+from barnabas.client.tracing import spans_for
 from barnabas.client.wrong_loop import TrioClient
+from barnabas.protocol.records.loops import plain_size
 from barnabas.protocol.types import Buffer
 
 if TYPE_CHECKING:
@@ -41,6 +46,8 @@ if TYPE_CHECKING:
     from barnabas.client.consumer.consumer import Consumer
     from barnabas.client.groups.member import Generation
     from barnabas.client.producer.transactions import Transactions
+    from barnabas.client.spans import Spans
+    from barnabas.client.statistics import ProducerStatistics
 
     K = TypeVar("K", default=Buffer | None)
     V = TypeVar("V", default=Buffer | None)
@@ -82,9 +89,11 @@ class Producer(TrioClient, Generic[K, V]):
         request_timeout: float = 30.0,
         key_serializer: AnySerializer[K] | None = None,
         value_serializer: AnySerializer[V] | None = None,
+        partitioner: AnyPartitioner = "murmur2_random",
         transactional_id: str | None = None,
         transaction_timeout: float = 60.0,
         client_id: str = "barnabas-producer",
+        tracing: bool | None = None,
         **security: Unpack[SecuritySettings],
     ) -> None:
         """Args, named as Kafka's settings:
@@ -101,9 +110,14 @@ class Producer(TrioClient, Generic[K, V]):
         request_timeout: seconds that a broker has for an answer.
         key_serializer, value_serializer: functions that turn keys and values into bytes or None. `send` raises their
             errors.
+        partitioner: chooses the partition from the key. The default is Java's, and "consistent_random" is librdkafka's.
+            Its other names work too. A function takes the topic, the key's bytes and the number of partitions, and
+            returns a partition, or None for any.
         transactional_id: turns on transactions: every record must then be sent inside `transaction()`. A later producer
             with the same id ends this one's transaction.
         transaction_timeout: seconds until the cluster aborts a transaction.
+        tracing: whether sends get OpenTelemetry spans, and records their context. By default they do if the program
+            has set a tracer provider when it opens the producer.
         security: TLS and SASL, see SecuritySettings.
         """
         self._acks: Final = check_acks(acks, True if transactional_id is not None else enable_idempotence)
@@ -116,6 +130,8 @@ class Producer(TrioClient, Generic[K, V]):
         self.cluster: Final[Cluster] = bootstrap
         self._serializers: Final = serializers(key_serializer, value_serializer)
         self._buffer_memory: Final = buffer_memory
+        self._claimed = 0
+        """The bytes of columns that wait for room. Smaller sends leave it to them."""
         check_at_least(
             batch_size=(batch_size, 1),
             buffer_memory=(buffer_memory, 1),
@@ -139,11 +155,14 @@ class Producer(TrioClient, Generic[K, V]):
             self._transactions = Transactions(self.cluster, self._batcher, transactional_id, transaction_timeout)
         self._sender: Final = Sender(self.cluster, self._batcher, self._acks, self._transactions)
         self._flushes = 0
-        self._sticky: Final = StickyPartitioner(batch_size, self.cluster.rng.choice)
+        self._partitioner: Final = Partitioner(partitioner, StickyPartitioner(batch_size, self.cluster.rng.choice))
+        self._tracing: Final = tracing
+        self._spans: Spans | None = None
         self._open = False
         self._now: Callable[[], float] = trio.current_time
 
     async def __aenter__(self) -> Self:
+        self._spans = spans_for(self._tracing, self.cluster.client_id)
         if self._owned:
             await self._stack.enter_async_context(self.cluster)
         nursery = await self._stack.enter_async_context(Background())
@@ -204,12 +223,11 @@ class Producer(TrioClient, Generic[K, V]):
                 key_bytes, value_bytes = self._serializers.apply(topic, key, value)
             except LookUpFirst as missing:
                 key_bytes, value_bytes = await self._serializers.apply_after(missing, topic, key, value)
-        if key_bytes is not None and key_bytes.__class__ is not bytes:
-            key_bytes = as_bytes(key_bytes, "key", self._serializers)
-        if value_bytes is not None and value_bytes.__class__ is not bytes:
-            value_bytes = as_bytes(value_bytes, "value", self._serializers)
-        pairs = () if headers == () else header_list(headers)
-        size = record_size(key_bytes, value_bytes, pairs)
+        pairs: Any = headers
+        size = plain_size(key_bytes, value_bytes, pairs)
+        if size < 0:
+            key_bytes, value_bytes, pairs, size = plain_record(key_bytes, value_bytes, pairs, self._serializers)
+        pairs = tuple(pairs)
         now = self._now()
         known = self.cluster.known_topic(topic, now)
         if known is None or (partition is not None and partition not in known.partitions):
@@ -217,11 +235,11 @@ class Producer(TrioClient, Generic[K, V]):
             now = self._now()
         if partition is not None:
             number = partition
-        elif key_bytes is not None:
+        elif key_bytes is not None and self._partitioner.is_default:
             number = partition_for_key(key_bytes, len(known.partitions))
         else:
-            number = self._sticky.partition(known, size)
-        if self._batcher.buffered + size > self._buffer_memory:
+            number = self._partitioner.partition(known, key_bytes, size)
+        if self._batcher.buffered + self._claimed + size > self._buffer_memory:
             await self._wait_for_room(size)
             now = self._now()
         if not self._open:
@@ -229,14 +247,96 @@ class Producer(TrioClient, Generic[K, V]):
         if self._transactions is not None:
             self._transactions.check_open()
         stamp = time.time_ns() // 1_000_000 if timestamp is None else timestamp_ms(timestamp)
+        sending = None
+        if self._spans is not None:
+            sending = self._spans.sending(topic, is_tombstone=value_bytes is None)
+            pairs = sending.headers(pairs)
+            size = plain_size(key_bytes, value_bytes, pairs)
         batch, index, new = self._batcher.append(topic, number, stamp, key_bytes, value_bytes, pairs, size, now)
         if new:
             self._sender.ended[batch] = self._new_event()
             self._sender.wake()
+        if sending is not None:
+            end_with_record(sending, self._sender, batch, index)
         return Receipt(batch, index, stamp, self._sender.ended[batch])
 
+    async def send_columns(
+        self,
+        topic: str,
+        values: Iterable[V],
+        *,
+        keys: Iterable[K | None] | None = None,
+        headers: HeaderColumn | None = None,
+        partition: int | None = None,
+        timestamps: TimestampColumn | None = None,
+    ) -> ColumnsMetadata:
+        """Send many records, given as a list for each field, and wait until all of them have their result.
+
+        The records go where `send` would put them, in the same order. If a column is wrong, no record is sent. Raises
+        the ClientError of the first record that fails: others may be written, unless you use a transaction.
+        """
+        receipt = await self.send_columns_soon(
+            topic, values, keys=keys, headers=headers, partition=partition, timestamps=timestamps
+        )
+        return await receipt.wait()
+
+    async def send_columns_soon(
+        self,
+        topic: str,
+        values: Iterable[V],
+        *,
+        keys: Iterable[K | None] | None = None,
+        headers: HeaderColumn | None = None,
+        partition: int | None = None,
+        timestamps: TimestampColumn | None = None,
+    ) -> ColumnsReceipt:
+        """Send records like `send_columns`, but return a receipt at once. You may then change the lists.
+
+        The call waits until `buffer_memory` has room for all records, or is empty. If you cancel it, none is sent.
+        """
+        if not self._open:
+            raise ClientClosed(_NOT_OPEN)
+        topic, partition = destination(topic, partition)
+        given = Given(values, keys, headers, timestamps)
+        while self._serializers is not None and (missing := given.serialize(topic, self._serializers)) is not None:
+            await given.serialize_after(missing, topic, self._serializers)
+        return await self._send_plain(topic, given.plain(time.time_ns() // 1_000_000), partition)
+
+    async def _send_plain(self, topic: str, records: Plain, partition: int | None) -> ColumnsReceipt:
+        await self._let_sender_run()
+        if not records.values:
+            return ColumnsReceipt(topic, (), ())
+        known = self.cluster.known_topic(topic, self._now())
+        if known is None or (partition is not None and partition not in known.partitions):
+            known = await self._ask_for(topic, partition)
+        numbers = self._partitioner.partitions(known, records.keys, records.sizes) if partition is None else None
+        if self._batcher.buffered + self._claimed + (size := sum(records.sizes)) > self._buffer_memory:
+            await self._wait_for_room(size, claims=True)
+        if not self._open:
+            raise ClientClosed(_NOT_OPEN)
+        if self._transactions is not None:
+            self._transactions.check_open()
+        sending = None if self._spans is None else self._spans.sending(topic, count=len(records.values))
+        if sending is not None:
+            records = records.with_headers(sending.headers)
+        parts = {partition or 0: (range(len(records.values)), records)} if numbers is None else records.split(numbers)
+        runs = [run for number, part in parts.items() for run in self._add(topic, number, *part)]
+        if sending is not None:
+            end_with_runs(sending, self._sender, runs)
+        return ColumnsReceipt(topic, runs, records.timestamps)
+
+    def _add(self, topic: str, partition: int, indexes: Sequence[int], records: Plain) -> list[Run]:
+        runs, done = list[Run](), 0
+        for batch, start, count in self._batcher.extend(topic, partition, records, self._now()):
+            if not start:
+                self._sender.ended[batch] = self._new_event()
+                self._sender.wake()
+            runs.append(Run(batch, start, indexes[done : done + count], self._sender.ended[batch]))
+            done += count
+        return runs
+
     async def _let_sender_run(self) -> None:
-        """Under asyncio, `send` and `send_soon` run in the caller's task. They reach trio only through methods."""
+        """Under asyncio, the methods that send run in the caller's task. They reach trio only through methods."""
         await trio.lowlevel.checkpoint()
 
     async def _ask_for(self, topic: str, partition: int | None) -> TopicView:
@@ -246,10 +346,33 @@ class Producer(TrioClient, Generic[K, V]):
             await self.cluster.check_partition(topic, partition)
         return known
 
-    async def _wait_for_room(self, size: int) -> None:
-        """Wait until the buffer has room for a record of this size. A record that can never fit is sent alone."""
-        while self._open and self._batcher.buffered and self._batcher.buffered + size > self._buffer_memory:
-            await self._sender.room.wait()
+    async def _wait_for_room(self, size: int, *, claims: bool = False) -> None:
+        """Wait until the buffer has room for this size. What can never fit is sent alone.
+
+        A call that `claims` keeps single records from taking the room as it becomes free.
+        """
+        batcher, began, claim = self._batcher, self._now(), size if claims else 0
+        self._claimed += claim
+        try:
+            while self._open and batcher.buffered:
+                if batcher.buffered + size + (0 if claims else self._claimed) <= self._buffer_memory:
+                    break
+                await self._sender.room.wait()
+        finally:
+            self._claimed -= claim
+            batcher.counts.buffer_wait += self._now() - began
+
+    def statistics(self) -> ProducerStatistics:
+        """The producer's figures. No broker is asked."""
+        from barnabas.client.statistics import ProducerStatistics  # noqa: PLC0415 - saves 5 ms at start
+
+        return ProducerStatistics(
+            self.cluster.statistics().brokers,
+            records_failed=self._batcher.lost_records,
+            buffered_records=self._batcher.pending_records,
+            buffered_bytes=self._batcher.buffered,
+            **asdict(self._batcher.counts),
+        )
 
     async def flush(self) -> None:
         """Wait until every record that was sent is acknowledged or has failed."""

@@ -12,12 +12,13 @@ from typing import Final, TypeAlias
 import msgspec
 
 from barnabas.client.errors import ClientError
-from barnabas.client.producer.record_writer import Fields
 from barnabas.protocol.records.batch import parse_batch
+from barnabas.protocol.records.pure_python import HEADER_OVERHEAD, RECORD_OVERHEAD
 from barnabas.protocol.types import Buffer
 
-_RECORD_OVERHEAD: Final = 21
-"""The most bytes that a record has besides its key, value and headers."""
+Pairs: TypeAlias = Sequence[tuple[str, bytes | None]]
+Fields: TypeAlias = tuple[int, bytes | None, bytes | None, Pairs]
+"""A record: timestamp (ms), key, value, headers."""
 
 
 class Written(msgspec.Struct, frozen=True):
@@ -48,15 +49,18 @@ class Batch:
         "created",
         "data",
         "deadline",
+        "headers",
         "in_flight",
+        "keys",
         "last_error",
         "outcome",
         "partition",
         "perhaps_written",
-        "records",
         "retry_at",
         "size",
+        "timestamps",
         "topic",
+        "values",
         "whole",
     )
 
@@ -65,8 +69,11 @@ class Batch:
         self.topic: Final = topic
         self.partition: Final = partition
         self.whole: Final = whole or self
-        self.records: list[Fields] = []
-        """The records, until they are encoded."""
+        self.timestamps: Final[list[int]] = []
+        """This column and the next three have the records until they are encoded."""
+        self.keys: Final[list[bytes | None]] = []
+        self.values: Final[list[bytes | None]] = []
+        self.headers: Final[list[Pairs]] = []
         self.count = 0
         """The number of records."""
         self.created: Final = now
@@ -107,12 +114,36 @@ class Batch:
             index -= piece.count
         raise AssertionError(f"no piece of {self} has the record")
 
+    def find_all(self, start: int, count: int) -> Iterator[tuple[Written | ClientError | None, int, int]]:
+        """Like `find`, for `count` records from `start` on. For each final batch it adds how many of them it has."""
+        if not isinstance(self.outcome, InPieces):
+            yield self.outcome, start, count
+            return
+        for piece in self.outcome.pieces:
+            if (here := min(count, piece.count - start)) > 0:
+                yield from piece.find_all(start, here)
+                count -= here
+            start = max(start - piece.count, 0)
+
+    def fill(self, records: Iterable[Fields]) -> None:
+        """Put these records into the columns."""
+        for timestamp, key, value, headers in records:
+            self.timestamps.append(timestamp)
+            self.keys.append(key)
+            self.values.append(value)
+            self.headers.append(headers)
+
+    def clear(self) -> None:
+        """Empty the columns."""
+        for column in (self.timestamps, self.keys, self.values, self.headers):
+            column.clear()
+
     def piece(self, records: Iterable[Fields], now: float) -> Batch:
         """A batch of some of the records. It is sent at once, within the same deadline."""
         piece = Batch(self.topic, self.partition, self.created, self.deadline, self.whole)
-        piece.records = list(records)
-        piece.count = len(piece.records)
-        piece.size = sum(record_size(key, value, headers) for _, key, value, headers in piece.records)
+        piece.fill(records)
+        piece.count = len(piece.values)
+        piece.size = sum(map(record_size, piece.keys, piece.values, piece.headers))
         piece.closed, piece.retry_at, piece.last_error = True, now, self.last_error
         piece.perhaps_written = self.perhaps_written
         return piece
@@ -148,14 +179,14 @@ def of_at_most(size: int, records: Iterable[Fields]) -> Iterator[list[Fields]]:
 
 def record_size(key: Buffer | None, value: Buffer | None, headers: Sequence[tuple[str, Buffer | None]]) -> int:
     """The most bytes that a record takes in a batch. TypeError if the user's values are not valid."""
-    size = _RECORD_OVERHEAD
+    size = RECORD_OVERHEAD
     try:
         if key is not None:
             size += len(key)
         if value is not None:
             size += len(value)
         for name, content in headers:
-            size += 10 + len(name.encode()) + (len(content) if content is not None else 0)
+            size += HEADER_OVERHEAD + len(name.encode()) + (len(content) if content is not None else 0)
     except TypeError:
         for what, given in (("key", key), ("value", value), *((f"header {name}", each) for name, each in headers)):
             if given is not None:

@@ -68,10 +68,15 @@ class Receipt:
                 timestamp = self._timestamp if append_time < 0 else append_time
                 return RecordMetadata(batch.topic, batch.partition, offset, timestamp)
             case ClientError() as error:
-                if (warning := _warnings.pop(self._ended, None)) is not None:
-                    warning.detach()
+                noticed(self._ended)
                 raise error.again()
         raise AssertionError(f"{batch} ended without an outcome")
+
+
+def noticed(ended: Event) -> None:
+    """The program has got an error of the batch with this event, so it needs no warning."""
+    if (warning := _warnings.pop(ended, None)) is not None:
+        warning.detach()
 
 
 class UnnoticedLosses:

@@ -9,7 +9,7 @@ from typing import Any, Final, TypeAlias
 from barnabas.client.arguments import nouns
 from barnabas.client.arguments.rules import is_collection, optional, text, wrong
 from barnabas.client.errors import ConfigurationError
-from barnabas.client.producer.producer_batch import copied
+from barnabas.client.producer.producer_batch import copied, record_size
 from barnabas.client.serializer import Serializers
 from barnabas.protocol.types import Buffer
 
@@ -27,6 +27,8 @@ def destination(topic: object, partition: object) -> tuple[str, int | None]:
 
 def as_bytes(given: object, what: str, serializers: Serializers | None) -> bytes:
     """A copy of a key or a value, which the caller can no longer change. A serializer's text is sent as UTF-8."""
+    if type(given) is bytes:
+        return given
     if serializers is None or not serializers.converts(what):
         return copied(given, what)
     if isinstance(given, str):
@@ -35,6 +37,16 @@ def as_bytes(given: object, what: str, serializers: Serializers | None) -> bytes
         return copied(given, what)
     except TypeError:
         raise TypeError(f"the {what}_serializer returned a {type(given).__name__}, not bytes") from None
+
+
+def plain_record(
+    key: object, value: object, headers: object, serializers: Serializers | None
+) -> tuple[bytes | None, bytes | None, list[tuple[str, bytes | None]], int]:
+    """A copy of a record's key, value and headers, and its `record_size`."""
+    key_bytes = None if key is None else as_bytes(key, "key", serializers)
+    value_bytes = None if value is None else as_bytes(value, "value", serializers)
+    pairs = header_list(headers)
+    return key_bytes, value_bytes, pairs, record_size(key_bytes, value_bytes, pairs)
 
 
 def header_list(headers: Any) -> list[tuple[str, bytes | None]]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final
 
 import trio
@@ -28,6 +28,8 @@ class Sender:
 
     def __init__(self, cluster: Cluster, batcher: Batcher, acks: int, transactions: Transactions | None) -> None:
         self.ended: Final[dict[Batch, Event]] = {}
+        self.watchers: Final[dict[Batch, list[Callable[[], None]]]] = {}
+        """Functions to call when a batch ends."""
         self.room = trio.Event()
         self._cluster: Final = cluster
         self._batcher: Final = batcher
@@ -80,6 +82,8 @@ class Sender:
         for batch in batches:
             if batch.whole.ended and (ended := self.ended.pop(batch.whole, None)) is not None:
                 ended.set()
+                for watcher in self.watchers.pop(batch.whole, ()):
+                    watcher()
                 if self.is_logging_losses:
                     self._losses.note(batch.whole, ended)
             self.room.set()

@@ -98,6 +98,8 @@ class _Awaitable:
             await trio.lowlevel.checkpoint_if_cancelled()
             named = {key: _for_blocking(each) for key, each in named.items()}
             result = await _in_thread(partial(member, *map(_for_blocking, arguments), **named))
+            if type(result) is blocking.ColumnsReceipt:
+                return _Awaitable(result, client.producer.ColumnsReceipt)
             return _Awaitable(result, client.producer.receipts.Receipt) if type(result) is blocking.Receipt else result
 
         return call
@@ -118,6 +120,9 @@ class _Awaitable:
 
     def batches(self, *arguments, **named):
         return _Lists(self.plain.batches(*arguments, **named))
+
+    def columns(self, *arguments, **named):
+        return _Lists(self.plain.columns(*arguments, **named))
 
     def __aiter__(self):
         return self

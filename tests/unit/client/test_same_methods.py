@@ -10,7 +10,7 @@ from barnabas.client.arguments.checked import methods_to_check
 from barnabas.client.arguments.table import SECURITY, rule_for
 from barnabas.client.blocking import clients
 from barnabas.client.blocking.settings import ConsumerSettings, MembershipSettings, ProducerSettings
-from barnabas.client.producer import receipts
+from barnabas.client.producer import ColumnsReceipt, receipts
 from barnabas.client.schemas.arguments import RULES
 from barnabas.client.schemas.deserializer import SchemaDeserializer
 from barnabas.client.schemas.rest import BlockingRegistry, SchemaRegistry
@@ -23,6 +23,7 @@ PAIRS = [
     (clients.Admin, client.Admin, {"open", "close", "call"}),
     (blocking.GroupMembership, client.GroupMembership, {"open", "close"}),
     (clients.Receipt, receipts.Receipt, set()),
+    (blocking.ColumnsReceipt, ColumnsReceipt, set()),
     (BlockingRegistry, SchemaRegistry, set()),
 ]
 
@@ -35,7 +36,7 @@ def shape(member):
     if isinstance(member, property):
         return "a property"
     parameters = signature(member).parameters.values()
-    return [(each.name, each.kind, each.default, str(each.annotation).removeprefix("Write")) for each in parameters]
+    return [(each.name, each.kind, each.default, str(each.annotation).replace("Write", "")) for each in parameters]
 
 
 @pytest.mark.parametrize(("plain", "trio", "only_plain"), PAIRS)

@@ -29,7 +29,7 @@ async def _write_anywhere(original: Callable[..., Any], reader: LogReader) -> in
 
 def _own_id(original: Callable[..., Any], writer: LogWriter) -> Any:
     """Nobody ends the transactions of others."""
-    vars(writer)["_transactional_id"] = writer._cluster._client_id
+    vars(writer)["_transactional_id"] = writer._cluster.client_id
     return original(writer)
 
 

@@ -7,9 +7,9 @@ from hypothesis import example, given
 
 from barnabas.client.consumer.record_reader import read_records
 from barnabas.client.positions import ConsumerRecord, Cursor
-from barnabas.client.producer.record_writer import Fields, write_batch
+from barnabas.client.producer.producer_batch import Fields
 from barnabas.protocol.records.batch import BATCH_OVERHEAD, CorruptRecords, RecordBatch, parse_batch
-from barnabas.protocol.records.builder import BatchBuilder, build_batch
+from barnabas.protocol.records.builder import BatchBuilder, build_batch, build_from_columns
 from barnabas.protocol.records.compression import Compression
 
 INT64 = 1 << 63
@@ -73,7 +73,7 @@ def test_a_batch_is_written_as_record_by_record(
     given_records: list[Fields], compression: Compression, transactional: bool, producer_id: int, epoch: int
 ) -> None:
     more = {"producer_id": producer_id, "producer_epoch": epoch, "base_sequence": 7, "transactional": transactional}
-    written = write_batch(given_records, compression, **more)  # type: ignore[arg-type]
+    written = build_from_columns(*zip(*given_records, strict=True), compression, **more)  # type: ignore[arg-type]
     assert written == build_batch(given_records, compression, **more)  # type: ignore[arg-type]
 
 

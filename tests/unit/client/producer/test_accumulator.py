@@ -81,7 +81,7 @@ def test_who_keeps_a_receipt_does_not_keep_the_bytes() -> None:
     batch, _, _ = append(batcher, b"x" * 1000)
     batcher.drain(0.0)
     batcher.answered(batch, OK, 0.1)
-    assert (batch.data, batch.records, batch.count) == (None, [], 1)
+    assert (batch.data, batch.values, batch.count) == (None, [], 1)
 
 
 def test_what_is_no_record_leaves_no_batch_behind() -> None:

@@ -1,0 +1,112 @@
+"""Reads a partition's fetched batches as columns, and moves the position with them. A core.
+
+It takes only what is in order. It leaves a batch that is damaged, or in which a deserializer fails. The consumer reads
+that batch record by record, which returns the records before the fault and then the error.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import deque
+from collections.abc import Callable, Sequence
+from operator import lt
+from typing import Any, Final, TypeAlias
+
+from barnabas.client.columns import Columns
+from barnabas.client.positions import ConsumerRecord, Cursor, K, V
+from barnabas.protocol.records.batch import CorruptRecords, RecordBatch
+
+Convert: TypeAlias = Callable[[bytes | None], Any] | None
+_Lists: TypeAlias = Sequence[list[Any]]
+"""Offsets, timestamps, keys, values and headers."""
+
+
+class ColumnReader:
+    """See the module's text."""
+
+    def __init__(self, of_key: Convert, of_value: Convert, *, check_crcs: bool) -> None:
+        self._of_key: Final = of_key
+        self._of_value: Final = of_value
+        self._check_crcs: Final = check_crcs
+        self._begun: tuple[RecordBatch, _Lists] | None = None
+        """The last batch of which only a part was taken, so that it is not decoded again."""
+
+    def read(self, batches: deque[tuple[RecordBatch, bool]], cursor: Cursor, most: int) -> Columns[Any, Any] | None:
+        """At most this many records from the cursor on, and maybe none. None if the first batch has a fault.
+
+        `batches` says of each batch whether to skip it. Batches that were read to their end are removed.
+        """
+        first = batches[0][0]
+        lists: _Lists = ([], [], [], [], [])
+        while batches and len(lists[0]) < most and (batches[0][0] is first or not cursor.is_at_end):
+            batch, skipped = batches[0]
+            if batch.leader_epoch != first.leader_epoch or batch.log_append_time != first.log_append_time:
+                break
+            part = self._part(batch, skipped, cursor, most - len(lists[0]))
+            if part is None:
+                if batch is first:
+                    return None
+                break
+            taken, is_all = part
+            for column, more in zip(lists, taken, strict=True):
+                column.extend(more)
+            cursor.epoch = batch.leader_epoch
+            if taken[0]:
+                cursor.offset = taken[0][-1] + 1
+            if is_all:
+                batches.popleft()
+                cursor.pass_to(batch.next_offset)
+        offsets, timestamps, keys, values, headers = lists
+        columns = Columns(cursor.topic, cursor.partition, offsets, timestamps, keys, values, headers)
+        if first.log_append_time:
+            columns.timestamp_type = "LogAppendTime"
+        return columns
+
+    def _part(self, batch: RecordBatch, skipped: bool, cursor: Cursor, most: int) -> tuple[_Lists, bool] | None:
+        """The batch's next records, and whether they are its last ones. None after a fault."""
+        begun, self._begun = self._begun, None
+        lists = begun[1] if begun is not None and begun[0] is batch else self._decode(batch, skipped)
+        if lists is None:
+            return None
+        offsets = lists[0]
+        start = bisect_left(offsets, cursor.offset)
+        end = len(offsets) if cursor.end is None else bisect_left(offsets, cursor.end)
+        stop = max(start, min(end, start + most))
+        if stop < end:
+            self._begun = (batch, lists)
+        part = [column[start:stop] for column in lists] if stop - start < len(offsets) else [*lists]
+        try:
+            for index, convert in ((2, self._of_key), (3, self._of_value)):
+                if convert is not None:
+                    part[index] = list(map(convert, part[index]))
+        except Exception:  # noqa: BLE001 - the consumer goes on record by record, and raises it for the right one
+            return None
+        return part, stop >= end
+
+    def _decode(self, batch: RecordBatch, skipped: bool) -> _Lists | None:
+        if self._check_crcs and not batch.verify_crc():
+            return None
+        try:
+            portions: list[_Lists] = [] if skipped or batch.is_control else list(batch.columns())
+        except CorruptRecords:
+            return None
+        lists: _Lists = portions[0] if portions else ([], [], [], [], [])
+        for portion in portions[1:]:
+            for column, more in zip(lists, portion, strict=True):
+                column.extend(more)
+        offsets = lists[0]
+        return lists if all(map(lt, offsets, offsets[1:])) else None
+
+
+def columns_of(cursor: Cursor, records: Sequence[ConsumerRecord[K, V]]) -> Columns[K, V]:
+    """The same records as columns. They are from one batch of the cursor's partition."""
+    return Columns(
+        cursor.topic,
+        cursor.partition,
+        [record.offset for record in records],
+        [record.timestamp for record in records],
+        [record.key for record in records],
+        [record.value for record in records],
+        [record.headers for record in records],
+        records[0].timestamp_type if records else "CreateTime",
+    )

@@ -1,0 +1,59 @@
+"""The consumer's methods for statistics and traces."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import AbstractContextManager, nullcontext
+from typing import TYPE_CHECKING, Any
+
+from barnabas.client.arguments.checked import checked_arguments
+from barnabas.client.columns import Columns
+from barnabas.client.consumer.parts import ConsumerParts
+from barnabas.client.positions import ConsumerRecord, K, Position, V
+
+if TYPE_CHECKING:
+    from barnabas.client.spans import Spans
+    from barnabas.client.statistics import ConsumerStatistics, PartitionStatistics
+
+Traceable = ConsumerRecord[Any, Any] | Columns[Any, Any] | Sequence[ConsumerRecord[Any, Any]]
+"""A record, columns, or a list of records."""
+
+
+@checked_arguments
+class Observing(ConsumerParts[K, V]):
+    """A part of `Consumer`."""
+
+    _spans: Spans | None = None
+
+    def traced(self, records: Traceable) -> AbstractContextManager[None]:
+        """`with consumer.traced(record):` continues the producer's trace in the block, as an OpenTelemetry span.
+
+        The span for a list or for columns links to the records' traces. Does nothing unless the consumer traces.
+        """
+        return nullcontext() if self._spans is None else self._spans.processing(records)
+
+    def statistics(self) -> ConsumerStatistics:
+        """The consumer's figures, with its lag as the last fetches have shown it. No broker is asked."""
+        from barnabas.client.statistics import ConsumerStatistics  # noqa: PLC0415 - saves 5 ms at start
+
+        fetched, group = self._fetching.counts, self._membership
+        return ConsumerStatistics(
+            self.cluster.statistics().brokers,
+            records_fetched=fetched.records,
+            bytes_fetched=fetched.size,
+            fetch_retries=fetched.retries,
+            buffered_bytes=self._fetching.buffered,
+            rebalances=0 if group is None else group.counts.rebalances,
+            partitions_lost=0 if group is None else group.counts.partitions_lost,
+            commits=0 if group is None else group.counts.commits,
+            commits_failed=0 if group is None else group.counts.commits_failed,
+            partitions={position.place: self._statistics_of(position) for position in self._fetching.positions},
+        )
+
+    def _statistics_of(self, position: Position) -> PartitionStatistics:
+        from barnabas.client.statistics import PartitionStatistics  # noqa: PLC0415 - saves 5 ms at start
+
+        offset, start, high, stable = (None if at < 0 else at for at in (position.offset, *position.log_offsets))
+        end = stable if self._read_committed else high
+        lag = None if offset is None or end is None else max(end - offset, 0)
+        return PartitionStatistics(offset, start, high, stable, lag, position.paused)
