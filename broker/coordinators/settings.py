@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
-from barnabas.replicated.groups.config import GroupConfig
+from barnabas.metadata.share_settings import ShareSettings
+from barnabas.replicated.groups.config import SHARE_ASSIGNOR, GroupConfig, ShareConfig
 from barnabas.replicated.groups.consumer_config import ASSIGNOR_NAMES, Bounded, ConsumerConfig
 from barnabas.replicated.transactions.config import TransactionConfig
 from barnabas.server.settings.settings import SettingsError
@@ -25,6 +26,7 @@ def group_config(settings: Settings) -> GroupConfig:
         retention_ms=settings.int("offsets.retention.minutes") * 60_000,
         retention_check_interval=settings.seconds("offsets.retention.check.interval.ms"),
         consumer=consumer_config(settings),
+        share=share_config(settings),
     )
 
 
@@ -44,6 +46,15 @@ def consumer_config(settings: Settings) -> ConsumerConfig:
     if mistakes:
         raise SettingsError(mistakes)
     return config
+
+
+def share_config(settings: Settings) -> ShareConfig:
+    """The configuration of share groups (KIP-932). Raises `SettingsError` if it cannot work."""
+    name = "group.share.assignors"
+    if settings.list(name) not in ([SHARE_ASSIGNOR], ["org.apache.kafka.coordinator.group.assignor.SimpleAssignor"]):
+        raise SettingsError([f"{settings.place(name)}: {name} must be {SHARE_ASSIGNOR}, which is the only one"])
+    lookup = ShareSettings(settings.int, settings.int("node.id"))
+    return ShareConfig(max_size=settings.int("group.share.max.size"), settings_of=lookup.of_group)
 
 
 def check_assignment_interval(settings: Settings) -> Callable[[], None]:

@@ -24,10 +24,11 @@ if TYPE_CHECKING:
 log = get_logger("barnabas.broker.shards.statistics")
 
 _KIND: Final = ("kind",)
-_TYPES: Final = ("classic", "consumer", "streams")
+_TYPES: Final = ("classic", "consumer", "share", "streams")
 _STATES: Final[list[tuple[str, ...]]] = [
     *[("classic", state) for state in ("Empty", "PreparingRebalance", "CompletingRebalance", "Stable")],
     *[("consumer", state) for state in ("Empty", "Assigning", "Reconciling", "Stable")],
+    *[("share", state) for state in ("Empty", "Stable")],
     *[("streams", state) for state in ("Empty", "NotReady", "Assigning", "Reconciling", "Stable")],
 ]
 """Types of groups with their states. All are reported, even if no group is in that state."""

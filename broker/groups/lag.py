@@ -10,36 +10,29 @@ from __future__ import annotations
 import heapq
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
-from typing import TYPE_CHECKING, Final, TypeAlias, cast
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 import trio
 
-from barnabas.broker.channels.peer_channels import PeerChannels, PeerUnavailable
-from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
-from barnabas.server.logging import get_logger
+from barnabas.broker.groups.partition_ends import NamedPartition, ends_of
 from barnabas.server.monitoring.metrics import that_fit
 
 if TYPE_CHECKING:
+    from barnabas.broker.channels.peer_channels import PeerChannels
     from barnabas.broker.coordinators.coordinators import Coordinators
     from barnabas.broker.metadata.cache import MetadataCache
     from barnabas.replicated.groups.machine import GroupCoordinator
     from barnabas.server.monitoring.metrics import Metrics
 
-log = get_logger("barnabas.broker.group_lag")
-
 REFRESH_SECONDS: Final = 10.0
 _WATCHED_SECONDS: Final = 120.0
 """The page counts as watched for this long after a request."""
-_CONSUMER: Final = -1
-_LATEST: Final = -1
 
-_Place: TypeAlias = tuple[str, int]
-"""Topic and partition."""
 _Lags: TypeAlias = Mapping[tuple[str, ...], float]
 """Records by group and topic."""
 
 
-def lags_of(committed: Iterable[tuple[str, str, int, int]], ends: Mapping[_Place, int]) -> _Lags:
+def lags_of(committed: Iterable[tuple[str, str, int, int]], ends: Mapping[NamedPartition, int]) -> _Lags:
     """How many records each group still has to read of each topic. Partitions without a known end are left out.
 
     `committed`: group, topic, partition and offset.
@@ -112,38 +105,11 @@ class GroupLags:
 
     async def _look(self) -> _Lags:
         committed = list(self._committed())
-        by_leader: defaultdict[int, set[_Place]] = defaultdict(set)
-        topics = self._cache.image.topics
-        for _, name, partition, _ in committed:
-            topic = topics.by_name(name)
-            state = None if topic is None else topic.partitions.get(partition)
-            if state is not None and state.leader >= 0:
-                by_leader[state.leader].add((name, partition))
-        ends: dict[_Place, int] = {}
-        async with trio.open_nursery() as nursery:
-            for leader, places in by_leader.items():
-                nursery.start_soon(self._ask, leader, places, ends)
+        found = await ends_of(((name, index) for _, name, index, _ in committed), self._cache.image, self._peers)
+        ends = {place: end for place, end in found.items() if isinstance(end, int)}
         return lags_of(committed, ends)
 
     def _committed(self) -> Iterable[tuple[str, str, int, int]]:
         for shard in self._groups.shards():
             for group, topic, partition, committed in shard.machine.offsets:
                 yield group, topic, partition, committed.value.offset
-
-    async def _ask(self, leader: int, places: Iterable[_Place], ends: dict[_Place, int]) -> None:
-        topics: dict[str, ListOffsetsRequest.ListOffsetsTopic] = {}
-        for name, partition in sorted(places):
-            topic = topics.setdefault(name, ListOffsetsRequest.ListOffsetsTopic(name=name))
-            topic.partitions.append(
-                ListOffsetsRequest.ListOffsetsPartition(partition_index=partition, timestamp=_LATEST)
-            )
-        request = ListOffsetsRequest(replica_id=_CONSUMER, topics=list(topics.values()))
-        try:
-            response = cast(ListOffsetsResponse, await self._peers.request(leader, request))
-        except PeerUnavailable as error:
-            log.debug("lags are not known for some partitions", leader=leader, reason=str(error))
-            return
-        for answered in response.topics:
-            for answer in answered.partitions:
-                if not answer.error_code:
-                    ends[answered.name, answer.partition_index] = answer.offset

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from barnabas.server.requests.connection import Connection
     from barnabas.server.requests.dispatch import Api, ApiTable, Request
 
-_WITH_EPOCHS: Final = (ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_HEARTBEAT)
+_WITH_EPOCHS: Final = (ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.SHARE_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_HEARTBEAT)
 _OF_MEMBERS: Final = (ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.LEAVE_GROUP, *_WITH_EPOCHS)
 
 

@@ -12,9 +12,11 @@ from barnabas.broker.coordinators.kinds import group_kind
 from barnabas.broker.coordinators.settings import check_assignment_interval
 from barnabas.broker.coordinators.statistics import GroupStatistics, add_group_metrics
 from barnabas.broker.groups.lag import GroupLags
+from barnabas.broker.groups.share_offsets import ShareOffsets
 from barnabas.broker.reconfiguration import ASSIGNMENT_INTERVAL, named
 
 if TYPE_CHECKING:
+    from barnabas.broker.coordinators.share_states import ShareStates
     from barnabas.replicated.groups.machine import GroupCoordinator
 
 
@@ -32,3 +34,10 @@ def wire_groups(context: BrokerContext) -> Coordinators[GroupCoordinator]:
     context.while_serving(lags.run)
     lags.add_to(context.metrics)
     return groups
+
+
+def wire_share_offsets(
+    context: BrokerContext, groups: Coordinators[GroupCoordinator], states: ShareStates
+) -> ShareOffsets:
+    """Returns the part that connects share groups with their state."""
+    return ShareOffsets(groups, states, context.image, context.channels_to_brokers("share-lags"), context.spawn)

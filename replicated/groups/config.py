@@ -2,10 +2,27 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final
+
 import msgspec
 
+from barnabas.metadata.share_settings import ShareGroupSettings
 from barnabas.replicated.groups.consumer_config import ConsumerConfig
 from barnabas.replicated.groups.streams_config import StreamsConfig
+
+if TYPE_CHECKING:
+    from barnabas.metadata.configs import ConfigsImage
+
+SHARE_ASSIGNOR: Final = "simple"
+"""The name of the only assignor of share groups."""
+
+
+class ShareConfig(msgspec.Struct, frozen=True, kw_only=True):
+    """`max_size` is a number of members. `settings_of` returns the settings of the group with an id."""
+
+    max_size: int = 200
+    settings_of: Callable[[ConfigsImage, str], ShareGroupSettings] = lambda configs, group_id: ShareGroupSettings()
 
 
 class GroupConfig(msgspec.Struct, frozen=True, kw_only=True):
@@ -23,4 +40,5 @@ class GroupConfig(msgspec.Struct, frozen=True, kw_only=True):
     retention_check_interval: float = 600.0
     consumer: ConsumerConfig = msgspec.field(default_factory=ConsumerConfig)
     """The settings of the new consumer group protocol."""
+    share: ShareConfig = msgspec.field(default_factory=ShareConfig)
     streams: StreamsConfig = msgspec.field(default_factory=StreamsConfig)

@@ -11,6 +11,7 @@ from barnabas.replicated.records import Record
 
 CLASSIC: Final = "classic"
 CONSUMER: Final = "consumer"
+SHARE: Final = "share"
 STREAMS: Final = "streams"
 
 CONSUMER_PROTOCOL: Final = "consumer"

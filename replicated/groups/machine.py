@@ -46,7 +46,7 @@ from barnabas.replicated.groups.consumer.groups import ConsumerGroups
 from barnabas.replicated.groups.deadlines import Deadlines
 from barnabas.replicated.groups.draft import Draft, answered
 from barnabas.replicated.groups.events import GroupListener, nobody_listens
-from barnabas.replicated.groups.group import CONSUMER, STREAMS, Caller, Group
+from barnabas.replicated.groups.group import CONSUMER, SHARE, STREAMS, Caller, Group
 from barnabas.replicated.groups.listing import describe_group, list_groups
 from barnabas.replicated.groups.offsets import commit as offsets_commit
 from barnabas.replicated.groups.offsets import expiry
@@ -60,6 +60,7 @@ from barnabas.replicated.stall_grace import CONTACT_SECONDS, HEARTBEAT_SECONDS
 if TYPE_CHECKING:
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
+    from barnabas.replicated.groups.share.groups import ShareGroups
     from barnabas.replicated.groups.streams.groups import StreamsGroups
 
 
@@ -91,6 +92,7 @@ class GroupCoordinator:
         self.consumer: Final = ConsumerGroups(
             config.consumer, self.groups, image, self._deadlines, self._rebalances, new_member_id
         )
+        self._share: ShareGroups | None = None
         self._streams: StreamsGroups | None = None
         self._contact_until = 0.0
         """After the broker has stalled, clients have until this time to make contact."""
@@ -174,6 +176,25 @@ class GroupCoordinator:
     def handle_consumer_describe(self, group_id: str, waiter: Waiter) -> Decision:
         """ConsumerGroupDescribe of one group."""
         return answered(waiter, self.consumer.handle_describe(group_id))
+
+    # Share groups
+
+    @property
+    def share(self) -> ShareGroups:
+        """Handles the requests of share groups. Its code is imported when it is first needed."""
+        if self._share is None:
+            from barnabas.replicated.groups.share.groups import ShareGroups  # noqa: PLC0415
+
+            self._share = ShareGroups(self._config.share, self.groups, self._image, self._deadlines)
+        return self._share
+
+    def handle_share(
+        self, decide: Callable[[ShareGroups, Draft], Any], waiter: Waiter, now: float, now_ms: int
+    ) -> Decision:
+        """A decision about a share group. The waiter gets what `decide` returns."""
+        draft = Draft(now, now_ms, self._tell)
+        draft.answer(waiter, decide(self.share, draft))
+        return draft.decision()
 
     # Streams groups
 
@@ -267,7 +288,9 @@ class GroupCoordinator:
             return draft.decision(atomic=False)
         key = self._deadlines.pop_due(now)
         group = None if key is None else self.groups.get(key[1])
-        if key is not None and key[0] in CONSUMER_DEADLINES:
+        if key is not None and group is not None and group.type == SHARE:
+            self.share.handle_due(key, draft)
+        elif key is not None and key[0] in CONSUMER_DEADLINES:
             self.consumer.handle_due(key, draft)
         elif key is not None and key[0] in STREAMS_DEADLINES:
             self.streams.handle_due(key, draft)
@@ -293,6 +316,8 @@ class GroupCoordinator:
         """The cluster's metadata has changed."""
         draft = Draft(now, now_ms, self._tell)
         self.consumer.on_metadata(delta, image)
+        if self._share is not None:
+            self._share.on_metadata(delta, image, draft)
         deleted = delta.topics.deleted
         expiry.forget_topics(((topic.name, topic.id) for topic in deleted.values()), self.offsets, draft)
         return draft.decision(atomic=False)
@@ -312,6 +337,8 @@ class GroupCoordinator:
                 self.offsets.replay(record, log_offset)
             elif isinstance(record.key, GroupMetadataKey):
                 self._replay_group(record, record.key.group)
+            elif record.key.NAME.startswith("ShareGroup"):
+                self.share.replay(record)
             elif record.key.NAME.startswith("StreamsGroup"):
                 self.streams.replay(record)
             else:
@@ -349,6 +376,8 @@ class GroupCoordinator:
             if isinstance(group, ClassicGroup):
                 self._rebalances.start(group, draft)
         self.consumer.loaded(now)
+        if self._share is not None:
+            self._share.loaded(now)
         if self._streams is not None:
             self._streams.loaded(now)
         self._expiry_at = now + self._config.retention_check_interval

@@ -63,6 +63,8 @@ ACTS: Final = frozenset(
         ApiKey.ALTER_CLIENT_QUOTAS,
         ApiKey.DELETE_GROUPS,
         ApiKey.OFFSET_DELETE,
+        ApiKey.ALTER_SHARE_GROUP_OFFSETS,
+        ApiKey.DELETE_SHARE_GROUP_OFFSETS,
     }
 )
 """The APIs that change the cluster, and not only the client's own records or offsets."""

@@ -3,6 +3,7 @@
 An offset is kept for `offsets.retention.minutes`. The time counts from its commit or, if the group has had members,
 from when the last one left. Offsets of subscribed topics never expire. An offset that was committed with a retention
 time of its own (OffsetCommit v2 to v4) is kept for that time. A group without members is deleted with its last offset.
+A share group has no offsets here, and stays until it is deleted.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from barnabas.protocol.types import ZERO_UUID
 from barnabas.replicated.groups.config import GroupConfig
 from barnabas.replicated.groups.draft import Draft
 from barnabas.replicated.groups.events import OffsetsDeleted, OffsetsExpired
-from barnabas.replicated.groups.group import Group
+from barnabas.replicated.groups.group import SHARE, Group
 from barnabas.replicated.groups.offsets.state import Committed, Offsets
 from barnabas.replicated.records import Record
 
@@ -67,7 +68,7 @@ def forget_topics(topics: Iterable[tuple[str, bytes]], offsets: Offsets, draft: 
 def expire(groups: Mapping[str, Group], offsets: Offsets, config: GroupConfig, draft: Draft) -> None:
     """Delete expired offsets. All groups are checked, but only the offsets of groups that may have old ones."""
     for group in groups.values():
-        if _expire_group(group, offsets, config, draft) and group.is_empty:
+        if _expire_group(group, offsets, config, draft) and group.is_empty and group.type != SHARE:
             draft.records += group.tombstones()
 
 

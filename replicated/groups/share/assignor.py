@@ -1,0 +1,78 @@
+"""The `simple` assignor of share groups.
+
+With 3 members and 7 partitions, they get 3, 2 and 2. With 7 members and 3 partitions, each partition gets 3 members,
+so two members read two partitions.
+
+Topics with the same subscribers are shared out together. Among them, every partition has the same number of members:
+the smallest with which no member is idle. The members' numbers of partitions differ by at most one. Within these rules
+members keep the partitions that they have.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from collections.abc import Mapping, Sequence
+
+from barnabas.replicated.groups.assignors.spec import Assignment, MemberSpec, Partitions
+from barnabas.replicated.groups.share.group import Place, partitions_of, places_of
+
+
+def assign(members: Mapping[str, MemberSpec], assignable: Partitions) -> Assignment:
+    """The new target of each member."""
+    by_subscribers: dict[tuple[str, ...], dict[bytes, frozenset[int]]] = {}
+    member_ids = sorted(members)
+    for topic in sorted(assignable):
+        if subscribers := tuple(each for each in member_ids if topic in members[each].topics):
+            by_subscribers.setdefault(subscribers, {})[topic] = assignable[topic]
+    result: dict[str, list[Place]] = {member_id: [] for member_id in members}
+    for subscribers, partitions in by_subscribers.items():
+        before = {each: _among(members[each].target, partitions) for each in subscribers}
+        order = sorted(subscribers, key=lambda each: (-len(before[each]), len(result[each])))
+        for member_id, places in _Sharing(order, places_of(partitions)).share_out(before).items():
+            result[member_id] += places
+    return {member_id: partitions_of(places) for member_id, places in result.items()}
+
+
+def _among(target: Partitions, partitions: Partitions) -> list[Place]:
+    return places_of({topic: indexes & partitions[topic] for topic, indexes in target.items() if topic in partitions})
+
+
+class _Sharing:
+    """Shares out partitions among members that may all read them. The first members get the larger shares."""
+
+    def __init__(self, members: Sequence[str], places: Sequence[Place]) -> None:
+        readers = -(-len(members) // len(places))
+        share, larger = divmod(readers * len(places), len(members))
+        self._quota = {member: share + (rank < larger) for rank, member in enumerate(members)}
+        self._held: dict[str, set[Place]] = {member: set() for member in members}
+        self._seats = Counter(dict.fromkeys(places, readers))
+        """How many more members each partition takes."""
+
+    def share_out(self, before: Mapping[str, Sequence[Place]]) -> Mapping[str, set[Place]]:
+        # Every member keeps one partition before any keeps a second, so that few members lose all that they had.
+        for most in (1, len(self._seats)):
+            for member, held in self._held.items():
+                for place in before[member]:
+                    if len(held) < min(most, self._quota[member]) and self._seats[place] and place not in held:
+                        held.add(place)
+                        self._seats[place] -= 1
+        hungry = deque(member for member, held in self._held.items() if len(held) < self._quota[member])
+        for place in self._seats.elements():
+            member = next((each for each in hungry if place not in self._held[each]), hungry[0])
+            hungry.remove(member)
+            self._seat(member, place)
+            if len(self._held[member]) < self._quota[member]:
+                hungry.append(member)
+        return self._held
+
+    def _seat(self, member: str, place: Place) -> None:
+        """If the member reads this partition already, another member takes the seat and gives it one of its own."""
+        held = self._held[member]
+        if place not in held:
+            held.add(place)
+            return
+        other = next(each for each in self._held.values() if place not in each and each - held)
+        given = min(other - held)
+        other.remove(given)
+        other.add(place)
+        held.add(given)
