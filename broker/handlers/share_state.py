@@ -2,8 +2,8 @@
 ReadShareGroupStateSummary: what brokers ask of a share coordinator.
 
 Each partition goes to its own shard, and the answer comes when all have theirs. As in Kafka, a request gets no results
-if its group id is empty or one of its topics has no partitions. If a partition is named twice, both entries are carried
-out, and the result is that of the second.
+if its group id is empty, or if it names a topic without partitions and is no initialisation. If a partition is named
+twice, both entries are carried out, and the result is that of the second.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.share_state import wire
+from barnabas.protocol.api_keys import ApiKey
 from barnabas.server.requests.dispatch import Handler, Request
 
 if TYPE_CHECKING:
@@ -26,7 +27,8 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 def handle(local: Local, request: Request[Any]) -> None:
     body = request.body
-    calls = wire.calls_in(body) if body.group_id and all(topic.partitions for topic in body.topics) else []
+    is_whole = body.API_KEY is ApiKey.INITIALIZE_SHARE_GROUP_STATE or all(topic.partitions for topic in body.topics)
+    calls = wire.calls_in(body) if body.group_id and is_whole else []
     outcomes: dict[int, Outcome] = {}
 
     def reply_if_complete() -> None:

@@ -15,6 +15,7 @@ from tests.interop.comparison.talk import PATIENCE_SECONDS, Side
 from tests.support.kafka import apache_kafka
 
 COORDINATOR_SECONDS = 120.0
+SHARE_COORDINATORS = 3
 SETTINGS = {
     **apache_kafka.PATIENT,
     # Cases write records of fixed, old times.
@@ -27,6 +28,11 @@ SETTINGS = {
     "group.max.size": "5",
     "group.consumer.max.size": "4",
     "offsets.topic.num.partitions": "5",
+    "share.coordinator.state.topic.num.partitions": str(SHARE_COORDINATORS),
+    "share.coordinator.snapshot.update.records.per.snapshot": "20",
+    # Cases compare the records of share partitions, which only their own requests may change.
+    "share.coordinator.cold.partition.snapshot.interval.ms": "86400000",
+    "share.coordinator.state.topic.prune.interval.ms": "86400000",
     # Transactions time out soon after their time is over.
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "200",
 }
@@ -102,8 +108,8 @@ def wait_for_producer_ids(side: Side) -> None:
 def wait_for_coordinators(side: Side) -> None:
     """Their topics are created when somebody first asks for one, which takes Apache Kafka long on a busy machine."""
     deadline = time.monotonic() + COORDINATOR_SECONDS
-    for key_type in (0, 1):
-        request = FindCoordinatorRequest(key_type=key_type, coordinator_keys=["anything"])
-        while side.wire(1).ask(request, 4, FindCoordinatorResponse).coordinators[0].error_code:
+    for key_type in (0, 1, 2):
+        request = FindCoordinatorRequest(key_type=key_type, coordinator_keys=["any:AAAAAAAAAAAAAAAAAAAAAQ:0"])
+        while side.wire(1).ask(request, 6, FindCoordinatorResponse).coordinators[0].error_code:
             assert time.monotonic() < deadline, f"{side.name} has no coordinators"
             time.sleep(0.05)

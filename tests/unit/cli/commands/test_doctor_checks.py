@@ -375,3 +375,13 @@ def test_internal_topics_are_only_compacted(policy: str, count: int) -> None:
     internal = topic("__consumer_offsets", partition(1, 2, 3), internal=True)
     found = settings.check(seen(internal, HEALTHY, configs={"cleanup.policy": policy}))
     assert [each.check for each in found] == ["internal-topic-cleanup"] * count
+
+
+@pytest.mark.parametrize(
+    ("wrong", "mended"),
+    [({}, None), ({"cleanup.policy": "compact"}, "cleanup.policy=delete"), ({"retention.ms": "5"}, "retention.ms=-1")],
+)
+def test_only_the_share_coordinator_deletes_from_its_topic(wrong, mended):
+    internal = topic("__share_group_state", partition(1, 2, 3), internal=True)
+    found = settings.check(seen(internal, configs={"cleanup.policy": "delete", "retention.ms": "-1", **wrong}))
+    assert [f"--config {mended}`" in each.advice for each in found] == [True] * bool(wrong)

@@ -21,8 +21,10 @@ from barnabas.protocol.records.batch import parse_batch
 from barnabas.protocol.records.builder import build_batch, build_end_txn_marker
 from barnabas.protocol.records.compression import Compression
 from barnabas.protocol.types import uuid_text
-from barnabas.replicated.records import OFFSETS, TRANSACTIONS
+from barnabas.replicated.records import OFFSETS, SHARE_STATES, TRANSACTIONS
 from barnabas.replicated.records import Record as CoordinatorRecord
+from barnabas.replicated.share_state.stored import update
+from barnabas.replicated.share_state.values import ShareKey, StateBatch
 from barnabas.storage.disk.checkpoint import (
     MetaProperties,
     format_clean_shutdown,
@@ -175,6 +177,14 @@ def test_what_groups_have_written_is_decoded(run: Run, tmp_path: Path) -> None:
     assert (gone["key"]["partition"], gone["value"]) == (2, None)
     assert group["value"]["generation"] == 3
     assert group["value"]["members"][0]["assignment"] == [{"topic": "t", "partition": 1}]
+
+
+def test_what_share_groups_have_written_is_decoded(run, tmp_path):
+    record = update(ShareKey("workers", bytes(15) + b"\1", 2), 0, 4, 10, 3, [StateBatch(12, 14, 2, 1)])
+    [shown] = values(run, segment(tmp_path / "__share_group_state-3", coordinator_batch(SHARE_STATES, [record])))
+    assert shown["type"] == "ShareUpdate"
+    assert shown["key"] == {"group_id": "workers", "topic_id": "AAAAAAAAAAAAAAAAAAAAAQ", "partition": 2}
+    assert (shown["value"]["start_offset"], shown["value"]["state_batches"][0]["last_offset"]) == (10, 14)
 
 
 def test_what_transactions_have_written_is_decoded(run: Run, tmp_path: Path) -> None:

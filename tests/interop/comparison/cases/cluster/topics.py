@@ -262,15 +262,12 @@ def several_mistakes_in_one(talk: Talk, version: int) -> None:
 
 @case(NEWEST)
 def internal_topics(talk: Talk, version: int) -> None:
-    """They may be made and deleted by hand, but not written to. Those that are in use here would be missed."""
-    by_hand = "__share_group_state"
-    for name in ("__consumer_offsets", "__transaction_state", by_hand):
+    """They are marked as internal, and cannot be written to."""
+    for name in ("__consumer_offsets", "__transaction_state", "__share_group_state"):
         create(talk, version, creatable(name, assignment={0: [1]}))
         talk.wait_for_topic(name)
-        talk.ask(metadata(name), 12, blur=() if name == by_hand else ("partitions",))
+        talk.ask(metadata(name), 12, blur=("partitions",))
         talk.ask(produce(9, Topic(name, bytes(16)), batch(b"v")), 9)
-    talk.ask(by_names(by_hand), 5)
-    talk.wait_for_topic(by_hand, gone=True)
 
 
 @case(NEWEST, difference="Partitions of internal topics")
