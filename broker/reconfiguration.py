@@ -87,6 +87,7 @@ _LISTENERS: Final = LISTS_OF_LISTENERS | _SECURITY | {"listener.security.protoco
 PRODUCER_EXPIRATION: Final = "producer.id.expiration.ms"
 VERIFICATION: Final = "transaction.partition.verification.enable"
 ASSIGNMENT_INTERVAL: Final = "group.consumer.assignment.interval.ms"
+STREAMS_ASSIGNMENT_INTERVAL: Final = "group.streams.assignment.interval.ms"
 OF_BALANCER: Final = frozenset(
     {
         "barnabas.balancer.broker.absent.ms",
@@ -117,7 +118,6 @@ _OF_TIERED_STORAGE: Final = (
 _OTHER_THREADS: Final = "Barnabas has no such threads: one serves all connections, and those for disks come and go"
 WITHOUT_EFFECT: Final = {
     **dict.fromkeys(_OF_SHARE_GROUPS, "Barnabas has no share groups"),
-    "group.streams.assignment.interval.ms": "Barnabas has no streams groups",
     **dict.fromkeys(_OF_TIERED_STORAGE, "Barnabas has no tiered storage"),
     "group.coordinator.cached.buffer.max.bytes": "the group coordinator keeps no buffer between writes",
     "share.coordinator.cached.buffer.max.bytes": "the share coordinator keeps no buffer between writes",
@@ -140,6 +140,7 @@ CHANGEABLE: Final = frozenset(
         PRODUCER_EXPIRATION,
         VERIFICATION,
         ASSIGNMENT_INTERVAL,
+        STREAMS_ASSIGNMENT_INTERVAL,
         *OF_BALANCER,
         *_LISTENERS,
         *WITHOUT_EFFECT,

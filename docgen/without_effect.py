@@ -13,16 +13,14 @@ from barnabas.broker.reconfiguration import WITHOUT_EFFECT
 from barnabas.metadata.topic_configs import topic_configs
 
 _NO_SHARE_GROUPS: Final = "Barnabas has no share groups"
-_NO_STREAMS_GROUPS: Final = "Barnabas has no streams groups"
 _NO_TIERED_STORAGE: Final = "Barnabas has no tiered storage"
 _JAVA: Final = "Barnabas cannot run Java classes, so a node with such a class does not start"
 _NOT_TUNABLE: Final = "Barnabas does not have this tuning option"
 
 OF_NODES: Final[Mapping[str, tuple[str, ...]]] = {
     _NO_SHARE_GROUPS: ("group.share.*",),
-    _NO_STREAMS_GROUPS: ("group.streams.*",),
     _NO_TIERED_STORAGE: ("remote.*", "log.local.*", "log.remote.*"),
-    _JAVA: ("*.policy.class.name", "client.quota.callback.class", "security.providers"),
+    _JAVA: ("*.policy.class.name", "*.plugin.class", "client.quota.callback.class", "security.providers"),
     "a node cannot get tokens with an assertion, so it does not start with another value": (
         "sasl.oauthbearer.assertion.*",
     ),
@@ -52,7 +50,6 @@ OF_TOPICS: Final[Mapping[str, tuple[str, ...]]] = {
 }
 OF_GROUPS: Final[Mapping[str, tuple[str, ...]]] = {
     _NO_SHARE_GROUPS: ("share.*", "errors.deadletterqueue.*"),
-    _NO_STREAMS_GROUPS: ("streams.*",),
 }
 
 ONLY_AT_START: Final = frozenset({"num.recovery.threads.per.data.dir"})

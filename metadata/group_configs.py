@@ -70,6 +70,8 @@ def validate_group_configs(values: Mapping[str, str], setting: Callable[[str], i
     if str(parsed.get(_DEAD_LETTER_TOPIC, "")).startswith("__"):
         raise WireError(ErrorCode.INVALID_CONFIG, f"{_DEAD_LETTER_TOPIC}: DLQ topic name must not start with '__'")
     tags = [tag.strip() for tag in values.get(_RACK_TAGS, "").split(",")]
+    if len(tags) > 1 and not all(tags):
+        raise WireError(ErrorCode.INVALID_CONFIG, f"{_RACK_TAGS} must not contain empty tag keys.")
     if len(set(tags)) < len(tags):
         raise WireError(ErrorCode.INVALID_CONFIG, f"{_RACK_TAGS} must not contain duplicate tag keys.")
     for config in known.values():

@@ -70,6 +70,7 @@ _PATHS: Final[Mapping[ApiKey, tuple[str, ...]]] = {
     ApiKey.WRITE_SHARE_GROUP_STATE: (_SHARE_STATES,),
     ApiKey.DELETE_SHARE_GROUP_STATE: (_SHARE_STATES,),
     ApiKey.READ_SHARE_GROUP_STATE_SUMMARY: (_SHARE_STATES,),
+    ApiKey.STREAMS_GROUP_DESCRIBE: ("group_ids>groups group_id=",),
     ApiKey.DESCRIBE_TOPIC_PARTITIONS: ("topics>topics name",),
     ApiKey.ALTER_REPLICA_LOG_DIRS: ("dirs> / topics>results topic_name=name / partitions>partitions partition_index=",),
 }

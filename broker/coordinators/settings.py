@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from barnabas.metadata.share_settings import ShareSettings
 from barnabas.replicated.groups.config import SHARE_ASSIGNOR, GroupConfig, ShareConfig
 from barnabas.replicated.groups.consumer_config import ASSIGNOR_NAMES, Bounded, ConsumerConfig
+from barnabas.replicated.groups.streams_config import STICKY, StreamsConfig
 from barnabas.replicated.transactions.config import TransactionConfig
 from barnabas.server.settings.settings import SettingsError
 
@@ -26,6 +27,7 @@ def group_config(settings: Settings) -> GroupConfig:
         retention_ms=settings.int("offsets.retention.minutes") * 60_000,
         retention_check_interval=settings.seconds("offsets.retention.check.interval.ms"),
         consumer=consumer_config(settings),
+        streams=streams_config(settings),
         share=share_config(settings),
     )
 
@@ -57,9 +59,36 @@ def share_config(settings: Settings) -> ShareConfig:
     return ShareConfig(max_size=settings.int("group.share.max.size"), settings_of=lookup.of_group)
 
 
+def streams_config(settings: Settings) -> StreamsConfig:
+    """The configuration of streams groups (KIP-1071). Raises `SettingsError` if it cannot work."""
+    delay_ms = settings.int("group.streams.initial.rebalance.delay.ms")
+    config = StreamsConfig(
+        session_timeout_ms=_bounded(settings, "session.timeout.ms", "streams"),
+        heartbeat_interval_ms=_bounded(settings, "heartbeat.interval.ms", "streams"),
+        assignment_interval_ms=_bounded(settings, "assignment.interval.ms", "streams"),
+        initial_delay_ms=StreamsConfig().initial_delay_ms.set_to(str(delay_ms)),
+        standby_replicas=Bounded(
+            settings.int("group.streams.num.standby.replicas"), 0, settings.int("group.streams.max.standby.replicas")
+        ),
+        rack_tags=tuple(settings.list("group.streams.rack.aware.assignment.tags")),
+        max_size=settings.int("group.streams.max.size"),
+        max_tasks=settings.int("barnabas.streams.max.tasks"),
+        broker_id=settings.int("node.id"),
+    )
+    mistakes = {}
+    assignors = {name.rpartition(".")[2] for name in settings.list("group.streams.assignors")}
+    if assignors not in ({STICKY}, {"StickyTaskAssignor"}):  # Apache Kafka also accepts the name of the class
+        mistakes["group.streams.assignors"] = f"the only assignor is {STICKY}"
+    if len(set(config.rack_tags)) < len(config.rack_tags):
+        mistakes["group.streams.rack.aware.assignment.tags"] = "a tag is named twice"
+    if mistakes:
+        raise SettingsError([f"{settings.place(name)}: {name}: {mistake}" for name, mistake in mistakes.items()])
+    return config
+
+
 def check_assignment_interval(settings: Settings) -> Callable[[], None]:
     """Raises `SettingsError` if it is out of bounds. There is nothing to apply: groups read it from the metadata."""
-    consumer_config(settings)
+    group_config(settings)
     return lambda: None
 
 
@@ -72,11 +101,11 @@ def transaction_config(settings: Settings) -> TransactionConfig:
     )
 
 
-def _bounded(settings: Settings, name: str) -> Bounded:
+def _bounded(settings: Settings, name: str, kind: str = "consumer") -> Bounded:
     return Bounded(
-        settings.int(f"group.consumer.{name}"),
-        settings.int(f"group.consumer.min.{name}"),
-        settings.int(f"group.consumer.max.{name}"),
+        settings.int(f"group.{kind}.{name}"),
+        settings.int(f"group.{kind}.min.{name}"),
+        settings.int(f"group.{kind}.max.{name}"),
     )
 
 

@@ -32,6 +32,8 @@ from barnabas.server.authorization.groups import (
     init_producer_id,
     offset_fetch,
     produce_in_transaction,
+    streams_group_describe,
+    streams_group_heartbeat,
 )
 from barnabas.server.authorization.needs import EVERYTHING, Each, Need, Rule, Shown, Topics, Whole
 from barnabas.server.authorization.topics import (
@@ -94,6 +96,10 @@ ON_BROKERS: Final[Mapping[ApiKey, Sequence[Need]]] = {
         group_operations,
         consumer_group_describe,
     ],
+    ApiKey.STREAMS_GROUP_HEARTBEAT: [_GROUP_MEMBER, streams_group_heartbeat],
+    ApiKey.STREAMS_GROUP_DESCRIBE: [Each(DESCRIBE, GROUP, "group_ids"), group_operations, streams_group_describe],
+    # The handler refuses every request, so it does nothing with the topics of a description.
+    ApiKey.STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE: [_GROUP_MEMBER, Rule(("topology_description",), lambda _: True)],
     ApiKey.DESCRIBE_GROUPS: [Each(DESCRIBE, GROUP, "groups"), group_operations],
     ApiKey.LIST_GROUPS: [Shown(GROUP, "groups/group_id", unless=DESCRIBE)],
     ApiKey.DELETE_GROUPS: [Each(DELETE, GROUP, "groups_names")],

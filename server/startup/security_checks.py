@@ -58,6 +58,7 @@ _BUILT_IN: Final[Mapping[str, tuple[str, ...]]] = {
     "sasl.oauthbearer.jwt.validator.class": ("DefaultJwtValidator", "BrokerJwtValidator"),
     _SERVER_HANDLER: tuple(name for names in _SERVER_HANDLERS.values() for name in names),
     "security.providers": (),
+    "group.streams.topology.description.plugin.class": (),
 }
 """The settings that name Java classes, with those of Kafka's own classes whose work Barnabas does."""
 

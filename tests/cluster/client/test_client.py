@@ -87,6 +87,7 @@ OF_PRODUCERS_AND_CONSUMERS = {
     ApiKey.TXN_OFFSET_COMMIT,
     ApiKey.END_TXN,
 }
+OF_KAFKA_STREAMS = {key for key in ApiKey if key.name.startswith("STREAMS_GROUP")}
 OF_ALL_CLIENTS = {ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE}
 OF_BROKERS = {key for key in ApiKey if "SHARE_GROUP_STATE" in key.name}
 SUPERSEDED = {ApiKey.ALTER_CONFIGS}
@@ -251,7 +252,15 @@ async def test_every_api_for_operators_has_its_call(three_by_three: Cluster) -> 
     async with ClusterView(three_by_three.bootstrap) as cluster:
         message = ApiVersionsRequest(client_software_name="tests", client_software_version="1")
         announced = {ApiKey(each.api_key) for each in (await cluster.ask(message, ApiVersionsResponse)).api_keys}
-    assert announced == ADMINISTRATION.keys() | OF_PRODUCERS_AND_CONSUMERS | OF_ALL_CLIENTS | OF_BROKERS | SUPERSEDED
+    assert (
+        announced
+        == ADMINISTRATION.keys()
+        | OF_PRODUCERS_AND_CONSUMERS
+        | OF_KAFKA_STREAMS
+        | OF_ALL_CLIENTS
+        | OF_BROKERS
+        | SUPERSEDED
+    )
 
 
 async def test_settings_are_set_and_taken_back(three_by_three: Cluster, topic: str) -> None:

@@ -15,6 +15,7 @@ SOURCES = Path(__file__).resolve().parent
 BUILDS = Path(__file__).resolve().parents[3] / ".barnabas" / "interop"
 TOOLS: dict[str, tuple[tuple[str, str], ...]] = {
     "java": (("java", "a Java 17 runtime"), ("javac", "a Java 17 compiler (JDK)"), ("mvn", "Maven")),
+    "streams": (("java", "a Java 17 runtime"), ("javac", "a Java 17 compiler (JDK)"), ("mvn", "Maven")),
     "go": (("go", "Go"),),
     "node": (("node", "Node.js"), ("npm", "npm")),
     "python": (),
@@ -85,4 +86,9 @@ def _run(*command: str | Path, directory: Path | None = None) -> None:
     assert done.returncode == 0, f"{' '.join(map(str, command))}:\n{done.stdout}"
 
 
-BUILDERS: dict[str, Callable[[Path, Path], None]] = {"java": _build_java, "go": _build_go, "node": _build_node}
+BUILDERS: dict[str, Callable[[Path, Path], None]] = {
+    "java": _build_java,
+    "streams": _build_java,
+    "go": _build_go,
+    "node": _build_node,
+}
