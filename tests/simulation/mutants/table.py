@@ -29,6 +29,7 @@ from tests.simulation.mutants.bugs import (
     schemas,
     snapshots,
     storage,
+    streams_groups,
     transactions,
     unclean,
 )
@@ -44,6 +45,7 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *disks.MUTANTS,
     *disk_changes.MUTANTS,
     *groups.MUTANTS,
+    *streams_groups.MUTANTS,
     *transactions.MUTANTS,
     *cleaning.MUTANTS,
     *unclean.MUTANTS,
