@@ -26,7 +26,8 @@ def wire_groups(context: BrokerContext) -> Coordinators[GroupCoordinator]:
     kind = group_kind(context.settings, context.image, context.rng, statistics)
     groups = Coordinators(kind, context.replicas, spawn=context.spawn, threads=context.threads)
     context.on_delta(groups.apply_delta)
-    context.changeable.add(named(ASSIGNMENT_INTERVAL, STREAMS_ASSIGNMENT_INTERVAL), check_assignment_interval)
+    for name in (ASSIGNMENT_INTERVAL, STREAMS_ASSIGNMENT_INTERVAL):
+        context.changeable.add(named(name), check_assignment_interval)
     add_group_metrics(context.metrics, groups, statistics)
 
     most = context.settings.int("barnabas.metrics.max.group.lags")
