@@ -1,0 +1,129 @@
+"""Everything that a share partition reads from its log. Nothing else in this folder knows where records are stored."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from struct import Struct
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.records.batch import BATCH_OVERHEAD, LOG_OVERHEAD, MAGIC, TRANSACTIONAL_FLAG
+from barnabas.storage.disk.disk import File, LogSlice
+from barnabas.storage.log.timestamps import offset_for_timestamp
+from barnabas.storage.segments.index import CorruptIndex
+
+if TYPE_CHECKING:
+    from barnabas.broker.partitions.partition import Partition
+
+_HEADER: Final = Struct(">qi4xb4xhi16xq")
+_SMALL_BATCH: Final = 1024
+_HEADERS_AT_ONCE: Final = 8192
+_AT_ONCE: Final = 1 << 20
+"""The most bytes of the log that one search covers."""
+_NO_TRANSACTION: Final = -1
+
+Batch: TypeAlias = tuple[int, int, int, int, int]
+"""First offset, end offset, position in the file, size, and the producer id if it belongs to a transaction."""
+Read: TypeAlias = Callable[[int, int], memoryview | None]
+
+
+class NotInMemory(Exception):
+    """The first batch must come from the disk. Run `load` in a thread, and then ask again."""
+
+    def __init__(self, load: Callable[[], None]) -> None:
+        super().__init__()
+        self.load: Final = load
+
+
+class LogReader:
+    """See the module's text. Methods raise WireError and StorageError as the log does."""
+
+    __slots__ = ("_loaded", "_partition")
+
+    def __init__(self, partition: Partition) -> None:
+        self._partition: Final = partition
+        self._loaded: tuple[LogSlice, list[Batch]] | None = None
+
+    @property
+    def start(self) -> int:
+        return self._partition.log.log_start_offset
+
+    def end(self, read_committed: bool) -> int:
+        """The end of the records that may be delivered."""
+        return self._partition.last_stable_offset if read_committed else self._partition.high_watermark
+
+    def latest(self) -> int:
+        """The end of the committed records. A new leader's high watermark may not have reached it yet."""
+        role = self._partition.leader
+        return max(self._partition.high_watermark, 0 if role is None else role.epoch_start_offset)
+
+    def offset_at(self, timestamp: int) -> int:
+        """The first offset with this timestamp (ms) or a later one."""
+        found = offset_for_timestamp(self._partition.log, max(0, timestamp))
+        return self.latest() if found is None else min(found.offset, self.latest())
+
+    def locate(self, offset: int, end: int, max_bytes: int = _AT_ONCE) -> LogSlice | None:
+        """Some records from the batch with `offset` on. None if there are none before `end`."""
+        return self._partition.log.locate(offset, max_bytes, end)
+
+    def batches(self, records: LogSlice) -> Iterator[Batch]:
+        """At least one of the whole batches in `records`. Raises NotInMemory."""
+        loaded, self._loaded = self._loaded, None
+        if loaded is not None and loaded[0].file is records.file and loaded[0].offset == records.offset:
+            yield from (batch for batch in loaded[1] if batch[2] + batch[3] <= records.offset + records.size)
+            return
+        is_empty = True
+        for batch in _walk(records, records.file.try_read):
+            is_empty = False
+            yield batch
+        if is_empty:
+            raise NotInMemory(partial(self._load, records))
+
+    def _load(self, records: LogSlice) -> None:
+        data, start = records.read(), records.offset
+        try:
+            batches = list(_walk(records, lambda position, size: data[position - start : position - start + size]))
+        except WireError:
+            batches = []
+        self._loaded = records, batches
+
+    def aborted(self, offset: int, records: LogSlice) -> dict[int, list[range]]:
+        """The offsets of the aborted transactions in `records`, by producer id. Their markers are included."""
+        found: dict[int, list[range]] = {}
+        try:
+            for each in self._partition.log.aborted_transactions(offset, records):
+                found.setdefault(each.producer_id, []).append(range(each.first_offset, each.last_offset + 1))
+        except CorruptIndex as error:
+            raise WireError(ErrorCode.KAFKA_STORAGE_ERROR) from error
+        return found
+
+
+def extend(slices: list[LogSlice], file: File, position: int, size: int) -> None:
+    """Add these bytes of the log to the slices that will be sent."""
+    if slices and slices[-1].file is file and slices[-1].offset + slices[-1].size == position:
+        last = slices.pop()
+        position, size = last.offset, last.size + size
+    slices.append(LogSlice(file, position, size))
+
+
+def _walk(records: LogSlice, read: Read) -> Iterator[Batch]:
+    """Reads only the headers of large batches, and many small batches at once. Stops if `read` returns None."""
+    position, end = records.offset, records.offset + records.size
+    data: memoryview | None = None
+    start = size = 0
+    while end - position >= BATCH_OVERHEAD:
+        if data is None or position + _HEADER.size > start + len(data):
+            wanted = _HEADERS_AT_ONCE if 0 < size < _SMALL_BATCH else BATCH_OVERHEAD
+            data, start = read(position, min(wanted, end - position)), position
+            if data is None or len(data) < _HEADER.size:
+                return
+        first, length, magic, attributes, delta, producer_id = _HEADER.unpack_from(data, position - start)
+        size = length + LOG_OVERHEAD
+        if magic != MAGIC or size < BATCH_OVERHEAD or delta < 0 or size > end - position:
+            if position == records.offset:
+                raise WireError(ErrorCode.CORRUPT_MESSAGE)
+            return
+        transaction = producer_id if attributes & TRANSACTIONAL_FLAG else _NO_TRANSACTION
+        yield first, first + delta + 1, position, size, transaction
+        position += size
