@@ -23,13 +23,14 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Sequence
 from math import inf
 from operator import attrgetter
-from typing import Final, NamedTuple
+from typing import Final
 
 import msgspec
 
 from barnabas.broker.shares.acknowledgements import Acknowledgement, Kind
 from barnabas.broker.shares.spans import COMPLETE, Span, Spans, State
 from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.replicated.share_state.values import StateBatch
 
 _FIRST: Final = attrgetter("first")
 _IN_TRANSITION: Final = "The record state is invalid. The acknowledgement of delivery could not be completed."
@@ -45,23 +46,18 @@ class Rules(msgspec.Struct, frozen=True):
     has_dead_letters: bool = False
 
 
-class StoredRange(NamedTuple):
-    """Records as the share coordinator keeps them. `last` is inclusive."""
-
-    first: int
-    last: int
-    state: int
-    deliveries: int
-
-
 class Write(msgspec.Struct, frozen=True):
     """The state after some decisions."""
 
     start: int
     complete: int
     """The number of complete records after `start`. The group's lag leaves them out."""
-    ranges: list[StoredRange]
+    batches: list[StateBatch]
     spans: list[Span]
+
+    @property
+    def has_dead_letters(self) -> bool:
+        return any(batch.delivery_state == State.ARCHIVING for batch in self.batches)
 
 
 class Claim:
@@ -87,7 +83,7 @@ class Ledger:
 
     __slots__ = ("_complete", "_decided", "_deleted", "_search_from", "end", "next_deadline", "rules", "spans", "start")
 
-    def __init__(self, rules: Rules, start: int, stored: Iterable[StoredRange] = ()) -> None:
+    def __init__(self, rules: Rules, start: int, stored: Iterable[StateBatch] = ()) -> None:
         """`stored` is in the order of offsets."""
         self.rules = rules
         self.start = self.end = start
@@ -104,13 +100,13 @@ class Ledger:
             self._load(each)
         self._move_start()
 
-    def _load(self, stored: StoredRange) -> None:
-        first, end, state = max(stored.first, self.end), stored.last + 1, State(stored.state)
+    def _load(self, stored: StateBatch) -> None:
+        first, end, state = max(stored.first_offset, self.end), stored.last_offset + 1, State(stored.delivery_state)
         if first < end:
             self._grow(first)
             state = State.AVAILABLE if state is State.ACQUIRED else state
-            span = Span(first, end, state, stored.deliveries, first_size=end - first)
-            span.is_rejected = state is State.ARCHIVING and stored.deliveries < self.rules.delivery_limit
+            span = Span(first, end, state, stored.delivery_count, first_size=end - first)
+            span.is_rejected = state is State.ARCHIVING and stored.delivery_count < self.rules.delivery_limit
             self.spans.append(span)
             self.end = end
             self._complete += end - first if state in COMPLETE else 0
@@ -329,16 +325,16 @@ class Ledger:
                 break
             start = span.end
         complete = self._complete - (start - self.start)
-        ranges: list[StoredRange] = []
+        batches: list[StateBatch] = []
         for span in spans:
             assert span.target is not None
             complete += span.end - span.first if span.target in COMPLETE else 0
             if span.end > start:
                 first = span.first
-                if ranges and ranges[-1][1:] == (first - 1, span.target, span.deliveries):
-                    first = ranges.pop().first
-                ranges.append(StoredRange(first, span.end - 1, span.target, span.deliveries))
-        return Write(start, complete, ranges, spans)
+                if batches and batches[-1] == StateBatch(batches[-1].first_offset, first - 1, span.target, span.deliveries):
+                    first = batches.pop().first_offset
+                batches.append(StateBatch(first, span.end - 1, span.target, span.deliveries))
+        return Write(start, complete, batches, spans)
 
     def replay(self, write: Write) -> None:
         """The write is durable."""

@@ -67,10 +67,16 @@ class LogReader:
         """Some records from the batch with `offset` on. None if there are none before `end`."""
         return self._partition.log.locate(offset, max_bytes, end)
 
+    def is_in_last_segment(self, offset: int) -> bool:
+        """Whether `locate` can reach the end of the log from this offset."""
+        return offset >= self._partition.log.active.base_offset
+
     def batches(self, records: LogSlice) -> Iterator[Batch]:
         """At least one of the whole batches in `records`. Raises NotInMemory."""
         loaded, self._loaded = self._loaded, None
         if loaded is not None and loaded[0].file is records.file and loaded[0].offset == records.offset:
+            if not loaded[1]:
+                raise WireError(ErrorCode.CORRUPT_MESSAGE)
             yield from (batch for batch in loaded[1] if batch[2] + batch[3] <= records.offset + records.size)
             return
         is_empty = True
@@ -82,18 +88,14 @@ class LogReader:
 
     def _load(self, records: LogSlice) -> None:
         data, start = records.read(), records.offset
-        try:
-            batches = list(_walk(records, lambda position, size: data[position - start : position - start + size]))
-        except WireError:
-            batches = []
-        self._loaded = records, batches
+        self._loaded = records, list(_walk(records, lambda at, size: data[at - start : at - start + size]))
 
     def aborted(self, offset: int, records: LogSlice) -> dict[int, list[range]]:
-        """The offsets of the aborted transactions in `records`, by producer id. Their markers are included."""
+        """The offsets of the aborted transactions in `records`, by producer id, without their markers."""
         found: dict[int, list[range]] = {}
         try:
             for each in self._partition.log.aborted_transactions(offset, records):
-                found.setdefault(each.producer_id, []).append(range(each.first_offset, each.last_offset + 1))
+                found.setdefault(each.producer_id, []).append(range(each.first_offset, each.last_offset))
         except CorruptIndex as error:
             raise WireError(ErrorCode.KAFKA_STORAGE_ERROR) from error
         return found
@@ -108,7 +110,7 @@ def extend(slices: list[LogSlice], file: File, position: int, size: int) -> None
 
 
 def _walk(records: LogSlice, read: Read) -> Iterator[Batch]:
-    """Reads only the headers of large batches, and many small batches at once. Stops if `read` returns None."""
+    """Reads many small batches at once, and only the headers of large ones. Stops at damage, or if `read` has None."""
     position, end = records.offset, records.offset + records.size
     data: memoryview | None = None
     start = size = 0
@@ -121,8 +123,6 @@ def _walk(records: LogSlice, read: Read) -> Iterator[Batch]:
         first, length, magic, attributes, delta, producer_id = _HEADER.unpack_from(data, position - start)
         size = length + LOG_OVERHEAD
         if magic != MAGIC or size < BATCH_OVERHEAD or delta < 0 or size > end - position:
-            if position == records.offset:
-                raise WireError(ErrorCode.CORRUPT_MESSAGE)
             return
         transaction = producer_id if attributes & TRANSACTIONAL_FLAG else _NO_TRANSACTION
         yield first, first + delta + 1, position, size, transaction

@@ -1,0 +1,1 @@
+"""The requests with which share consumers fetch and acknowledge records."""
