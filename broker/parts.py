@@ -18,6 +18,7 @@ from barnabas.broker.log_dirs.wiring import LogDirs
 from barnabas.broker.produce.schema_validation import schema_checks
 from barnabas.broker.replication.wiring import Replication
 from barnabas.broker.share_state.wiring import ShareStateParts
+from barnabas.broker.shares.wiring import ShareDelivery
 from barnabas.broker.topics.auto_creation import AutoTopicCreation
 from barnabas.broker.transactions.wiring import Transactions
 from barnabas.server.authorization.setup import audit_log
@@ -52,5 +53,6 @@ class BrokerParts(BrokerContext):
         self.groups: Final = wire_groups(self)
         self.late_requests: Final = LateRequests(self.groups)
         self.transactions: Final = Transactions(self, self.groups)
+        self.share_delivery: Final = ShareDelivery(self, self.share_state.client, self.forwarder)
         self.client_metrics: Final = wire_client_metrics(self)
         self.schema_checks: Final = schema_checks(settings, environment.network, self.rng, self.spawn)

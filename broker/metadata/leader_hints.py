@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol, TypeVar
-
-from barnabas.protocol.messages.fetch import FetchResponse
-from barnabas.protocol.messages.produce import ProduceResponse
 
 if TYPE_CHECKING:
     from barnabas.broker.metadata.listener_view import ListenerView
     from barnabas.metadata.image import MetadataImage
 
-Leader = FetchResponse.LeaderIdAndEpoch | ProduceResponse.LeaderIdAndEpoch
-Endpoint = TypeVar("Endpoint", FetchResponse.NodeEndpoint, ProduceResponse.NodeEndpoint)
+Endpoint = TypeVar("Endpoint")
+
+
+class Leader(Protocol):
+    """The `LeaderIdAndEpoch` of any response."""
+
+    leader_id: int
+    leader_epoch: int
 
 
 class MetadataView(Protocol):
@@ -41,7 +45,7 @@ class LeaderHints:
             leader.leader_epoch = partition.leader_epoch
             self._leaders.add(partition.leader)
 
-    def endpoints(self, make: type[Endpoint]) -> list[Endpoint]:
+    def endpoints(self, make: Callable[..., Endpoint]) -> list[Endpoint]:
         """The addresses of these leaders."""
         nodes = (self._view.live_node(broker_id) for broker_id in sorted(self._leaders))
         return [

@@ -331,7 +331,9 @@ class Ledger:
             complete += span.end - span.first if span.target in COMPLETE else 0
             if span.end > start:
                 first = span.first
-                if batches and batches[-1] == StateBatch(batches[-1].first_offset, first - 1, span.target, span.deliveries):
+                if batches and batches[-1] == StateBatch(
+                    batches[-1].first_offset, first - 1, span.target, span.deliveries
+                ):
                     first = batches.pop().first_offset
                 batches.append(StateBatch(first, span.end - 1, span.target, span.deliveries))
         return Write(start, complete, batches, spans)

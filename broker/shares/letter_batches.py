@@ -39,7 +39,14 @@ class Letters(msgspec.Struct):
 
 
 def build_letters(
-    source: Source, spans: Sequence[Span], first: int, records: LogSlice | None, *, copies: bool, max_bytes: int, now_ms: int
+    source: Source,
+    spans: Sequence[Span],
+    first: int,
+    records: LogSlice | None,
+    *,
+    copies: bool,
+    max_bytes: int,
+    now_ms: int,
 ) -> Letters:
     """Letters for the spans' offsets from `first` on, as many as fit. At least one. May wait for the disk.
 

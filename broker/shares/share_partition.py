@@ -316,7 +316,9 @@ class SharePartition:
         else:
             # The choice is stored before it is used. Otherwise the next leader would choose a later offset.
             self._is_calling = True
-            self._host.states.write(self.key, StateWrite(state.state_epoch, self._leader_epoch, start, 0, ()), self._chose)
+            self._host.states.write(
+                self.key, StateWrite(state.state_epoch, self._leader_epoch, start, 0, ()), self._chose
+            )
 
     def _first_offset(self) -> int:
         reset = self._host.settings_of(self.key.group_id).offset_reset

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 class ShareDelivery:
     """See the module's text."""
 
-    def __init__(self, context: BrokerContext, states: Callable[[], ShareStates], forwarder: Forwarder) -> None:
+    def __init__(self, context: BrokerContext, states: ShareStates, forwarder: Forwarder) -> None:
         self._context: Final = context
         self._states: Final = states
         self._forwarder: Final = forwarder
@@ -36,7 +36,7 @@ class ShareDelivery:
     def shares(self) -> Shares:
         if self._shares is None:
             make: type[Shares] = import_late("barnabas.broker.shares.shares").Shares
-            self._shares = make(self._context, self._states(), self._forwarder, self._statistics)
+            self._shares = make(self._context, self._states, self._forwarder, self._statistics)
         return self._shares
 
     def _add_metrics(self, metrics: Metrics) -> None:

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from barnabas.server.requests.connection import Connection
 
 _LONGEST_MS: Final = 2**31 - 1
+_FETCHES: Final = (ApiKey.FETCH, ApiKey.SHARE_FETCH)
 _OF_NODES: Final = frozenset(
     {
         ApiKey.WRITE_TXN_MARKERS,
@@ -62,7 +63,7 @@ def throttled(request: Charged, message: ResponseMessage | None, parts: list[Par
         request.header.client_id or "",
         trio.current_time(),
         has_produced=key == ApiKey.PRODUCE,
-        consumed=_consumed(message, parts) if key == ApiKey.FETCH else None,
+        consumed=_consumed(message, parts) if key in _FETCHES else None,
         asked=getattr(message, "throttle_time_ms", 0) / 1000,
     )
     milliseconds = min(round(1000 * pause), _LONGEST_MS)
@@ -82,7 +83,7 @@ def _consumed(message: Any, parts: list[Part]) -> int:
 
 
 def consumer_quota(request: Charged) -> Callable[[], int | None] | None:
-    """A function that returns what `ClientQuotas.may_consume` allows this Fetch. None if nobody has a quota."""
+    """A function that returns what `ClientQuotas.may_consume` allows this fetch. None if nobody has a quota."""
     connection, quotas = request.connection, request.connection.quotas
     if quotas is None or not quotas.is_on:
         return None

@@ -65,7 +65,13 @@ class TopicChecks:
 
 
 def acknowledge(
-    shares: Shares, member: Member, batches: Batches, topics: TopicChecks, *, may_renew: bool, then: Callable[[Outcomes], None]
+    shares: Shares,
+    member: Member,
+    batches: Batches,
+    topics: TopicChecks,
+    *,
+    may_renew: bool,
+    then: Callable[[Outcomes], None],
 ) -> None:
     """Pass the acknowledgements to their share partitions. Calls `then` once each is durable or has failed."""
     outcomes: Outcomes = dict.fromkeys(batches)
