@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from contextlib import asynccontextmanager
 
+import pytest
 import trio
 
+from barnabas.broker.parts import BrokerParts
 from barnabas.client.network.connection import connect
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from barnabas.replicated.share_state.values import ShareKey
@@ -42,11 +44,11 @@ class Member:
 class Queue:
     """The topic `jobs` and the group `g`."""
 
-    def __init__(self, cluster, nursery, topic_id):
-        self.cluster, self.nursery, self.id = cluster, nursery, topic_id
+    def __init__(self, cluster, nursery, topic_id, parts_by_id):
+        self.cluster, self.nursery, self.id, self._parts = cluster, nursery, topic_id, parts_by_id
 
     def parts(self, broker=None):
-        return (self.cluster.running()[0] if broker is None else self.cluster.brokers[broker]).handle.broker.parts
+        return self._parts[broker or self.cluster.running()[0].id]
 
     def shares(self, broker=None):
         return self.parts(broker).share_delivery.shares
@@ -104,11 +106,29 @@ class Queue:
 
 
 @asynccontextmanager
+async def _noting_parts():
+    """The newest parts of each broker, by its id."""
+    found, start = {}, BrokerParts.start
+
+    def note(parts):
+        found[parts.broker_id] = parts
+        start(parts)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(BrokerParts, "start", note)
+        yield found
+
+
+@asynccontextmanager
 async def new_queue(base, *, brokers=1, partitions=1, start=0, topic=None, **overrides):
     settings = {**SMALL, "offsets_topic_replication_factor": brokers, **overrides}
-    async with in_process_cluster(base, brokers=brokers, **settings) as cluster, trio.open_nursery() as nursery:
+    async with (
+        _noting_parts() as parts_by_id,
+        in_process_cluster(base, brokers=brokers, **settings) as cluster,
+        trio.open_nursery() as nursery,
+    ):
         await cluster.create_topic("jobs", partitions, brokers, retention_ms="-1", **(topic or {}))
-        queue = Queue(cluster, nursery, (await cluster.metadata("jobs", 1)).topic_id)
+        queue = Queue(cluster, nursery, (await cluster.metadata("jobs", 1)).topic_id, parts_by_id)
         for index in range(partitions):
             assert await queue.state("initialize", 1, start, index=index) is None
         yield queue
