@@ -88,6 +88,8 @@ PRODUCER_EXPIRATION: Final = "producer.id.expiration.ms"
 VERIFICATION: Final = "transaction.partition.verification.enable"
 ASSIGNMENT_INTERVAL: Final = "group.consumer.assignment.interval.ms"
 STREAMS_ASSIGNMENT_INTERVAL: Final = "group.streams.assignment.interval.ms"
+DEAD_LETTER_CREATION: Final = "errors.deadletterqueue.auto.create.topics.enable"
+DEAD_LETTER_PREFIX: Final = "errors.deadletterqueue.topic.name.prefix"
 OF_BALANCER: Final = frozenset(
     {
         "barnabas.balancer.broker.absent.ms",
@@ -99,8 +101,6 @@ OF_BALANCER: Final = frozenset(
 """The active controller reads these from the defaults of all brokers."""
 
 _OF_SHARE_GROUPS: Final = (
-    "errors.deadletterqueue.auto.create.topics.enable",
-    "errors.deadletterqueue.topic.name.prefix",
     "group.share.assignment.interval.ms",
 )
 _OF_TIERED_STORAGE: Final = (
@@ -141,6 +141,8 @@ CHANGEABLE: Final = frozenset(
         VERIFICATION,
         ASSIGNMENT_INTERVAL,
         STREAMS_ASSIGNMENT_INTERVAL,
+        DEAD_LETTER_CREATION,
+        DEAD_LETTER_PREFIX,
         *OF_BALANCER,
         *_LISTENERS,
         *WITHOUT_EFFECT,

@@ -18,7 +18,7 @@ _JAVA: Final = "Barnabas cannot run Java classes, so a node with such a class do
 _NOT_TUNABLE: Final = "Barnabas does not have this tuning option"
 
 OF_NODES: Final[Mapping[str, tuple[str, ...]]] = {
-    _NO_SHARE_GROUPS: ("group.share.*",),
+    _NO_SHARE_GROUPS: ("group.share.*assign*", "group.share.*heartbeat.*", "group.share.*session.timeout.ms", "group.share.max.size"),
     _NO_TIERED_STORAGE: ("remote.*", "log.local.*", "log.remote.*"),
     _JAVA: ("*.policy.class.name", "*.plugin.class", "client.quota.callback.class", "security.providers"),
     "a node cannot get tokens with an assertion, so it does not start with another value": (
@@ -44,12 +44,11 @@ OF_NODES: Final[Mapping[str, tuple[str, ...]]] = {
     ),
 }
 OF_TOPICS: Final[Mapping[str, tuple[str, ...]]] = {
-    _NO_SHARE_GROUPS: ("errors.deadletterqueue.*",),
     f"{_NO_TIERED_STORAGE}, and refuses `true`": ("remote.storage.enable",),
     _NO_TIERED_STORAGE: ("local.retention.*", "remote.*"),
 }
 OF_GROUPS: Final[Mapping[str, tuple[str, ...]]] = {
-    _NO_SHARE_GROUPS: ("share.*", "errors.deadletterqueue.*"),
+    _NO_SHARE_GROUPS: ("share.assignment.*", "share.heartbeat.*", "share.session.*"),
 }
 
 ONLY_AT_START: Final = frozenset({"num.recovery.threads.per.data.dir"})

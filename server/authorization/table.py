@@ -54,6 +54,8 @@ TOPIC, GROUP, TRANSACTIONAL_ID = AclResource.TOPIC, AclResource.GROUP, AclResour
 _GROUP_MEMBER: Final = Whole(READ, GROUP, "group_id")
 _TRANSACTION: Final = Whole(WRITE, TRANSACTIONAL_ID, "transactional_id")
 _BY_CONTROLLER: Final = Rule((EVERYTHING,), lambda request: True)
+_TOPICS_BY_HANDLER: Final = Rule(("topics", "forgotten_topics_data"), lambda request: True)
+"""READ on each topic. The handler asks, because a share session covers more topics than the request names."""
 NODE: Final = Whole(CLUSTER_ACTION)
 """The sender is another node."""
 
@@ -119,6 +121,9 @@ ON_BROKERS: Final[Mapping[ApiKey, Sequence[Need]]] = {
     ],
     ApiKey.LIST_TRANSACTIONS: [Shown(TRANSACTIONAL_ID, "transaction_states/transactional_id")],
     ApiKey.DESCRIBE_PRODUCERS: [Each(READ, TOPIC, "topics/name")],
+    # Records for share groups
+    ApiKey.SHARE_FETCH: [_GROUP_MEMBER, _TOPICS_BY_HANDLER],
+    ApiKey.SHARE_ACKNOWLEDGE: [_GROUP_MEMBER, _TOPICS_BY_HANDLER],
     # From brokers to share coordinators
     ApiKey.INITIALIZE_SHARE_GROUP_STATE: [NODE],
     ApiKey.READ_SHARE_GROUP_STATE: [NODE],

@@ -122,6 +122,9 @@ APIS: Final[Mapping[ApiKey, Served]] = {
     ApiKey.DESCRIBE_TRANSACTIONS: Served("transactions.describe_transactions"),
     ApiKey.LIST_TRANSACTIONS: Served("transactions.list_transactions"),
     ApiKey.DESCRIBE_PRODUCERS: Served("records.describe_producers"),
+    # Records for share groups
+    ApiKey.SHARE_FETCH: Served("shares.share_fetch"),
+    ApiKey.SHARE_ACKNOWLEDGE: Served("shares.share_acknowledge"),
     # From brokers to share coordinators
     ApiKey.INITIALIZE_SHARE_GROUP_STATE: Served("share_state"),
     ApiKey.READ_SHARE_GROUP_STATE: Served("share_state"),
