@@ -100,9 +100,7 @@ OF_BALANCER: Final = frozenset(
 )
 """The active controller reads these from the defaults of all brokers."""
 
-_OF_SHARE_GROUPS: Final = (
-    "group.share.assignment.interval.ms",
-)
+_OF_SHARE_GROUPS: Final = ("group.share.assignment.interval.ms",)
 _OF_TIERED_STORAGE: Final = (
     "follower.fetch.last.tiered.offset.enable",
     "remote.fetch.max.wait.ms",

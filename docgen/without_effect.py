@@ -18,7 +18,12 @@ _JAVA: Final = "Barnabas cannot run Java classes, so a node with such a class do
 _NOT_TUNABLE: Final = "Barnabas does not have this tuning option"
 
 OF_NODES: Final[Mapping[str, tuple[str, ...]]] = {
-    _NO_SHARE_GROUPS: ("group.share.*assign*", "group.share.*heartbeat.*", "group.share.*session.timeout.ms", "group.share.max.size"),
+    _NO_SHARE_GROUPS: (
+        "group.share.*assign*",
+        "group.share.*heartbeat.*",
+        "group.share.*session.timeout.ms",
+        "group.share.max.size",
+    ),
     _NO_TIERED_STORAGE: ("remote.*", "log.local.*", "log.remote.*"),
     _JAVA: ("*.policy.class.name", "*.plugin.class", "client.quota.callback.class", "security.providers"),
     "a node cannot get tokens with an assertion, so it does not start with another value": (
