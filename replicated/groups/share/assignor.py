@@ -27,7 +27,10 @@ def assign(members: Mapping[str, MemberSpec], assignable: Partitions) -> Assignm
     result: dict[str, list[Place]] = {member_id: [] for member_id in members}
     for subscribers, partitions in by_subscribers.items():
         before = {each: _among(members[each].target, partitions) for each in subscribers}
-        order = sorted(subscribers, key=lambda each: (-len(before[each]), len(result[each])))
+        # A larger share is best given to a member of a crowded partition, which can take a seat in another one.
+        readers = Counter(place for places in before.values() for place in places)
+        kept = {each: sum(readers[place] for place in before[each]) for each in subscribers}
+        order = sorted(subscribers, key=lambda each: (-len(before[each]), -kept[each], len(result[each])))
         for member_id, places in _Sharing(order, places_of(partitions)).share_out(before).items():
             result[member_id] += places
     return {member_id: partitions_of(places) for member_id, places in result.items()}

@@ -1,0 +1,58 @@
+"""The simple assignor of share groups."""
+
+from collections import Counter
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from barnabas.replicated.groups.assignors.spec import MemberSpec
+from barnabas.replicated.groups.share.assignor import assign
+from barnabas.replicated.groups.share.group import places_of
+
+T, U = b"t", b"u"
+
+
+def assigned(subscriptions, counts, before=None):
+    specs = {
+        each: MemberSpec(frozenset(topics), (before or {}).get(each, {})) for each, topics in subscriptions.items()
+    }
+    return assign(specs, {topic: frozenset(range(count)) for topic, count in counts.items()})
+
+
+def alike(members):
+    return {f"m{number}": [T, U] for number in members}
+
+
+ROUNDS = st.lists(
+    st.tuples(st.sets(st.integers(0, 14), min_size=1), st.integers(1, 9), st.integers(1, 3)), min_size=1, max_size=4
+)
+
+
+@given(ROUNDS)
+def test_partitions_and_members_are_balanced_whatever_came_before(rounds):
+    target = {}
+    for members, of_t, of_u in rounds:
+        target = assigned(alike(members), {T: of_t, U: of_u}, target)
+        readers = Counter(place for partitions in target.values() for place in places_of(partitions))
+        everything = places_of({T: range(of_t), U: range(of_u)})
+        assert readers == dict.fromkeys(everything, -(-len(members) // len(everything)))
+        shares = [len(places_of(partitions)) for partitions in target.values()]
+        assert 1 <= min(shares) >= max(shares) - 1
+        assert assigned(alike(members), {T: of_t, U: of_u}, target) == target
+
+
+def test_a_new_member_takes_partitions_and_nothing_else_moves():
+    before = assigned(alike(range(3)), {T: 8, U: 4})
+    after = assigned(alike(range(4)), {T: 8, U: 4}, before)
+    assert all({*places_of(after[member])} < {*places_of(before[member])} for member in before)
+
+
+def test_the_others_keep_their_partitions_when_one_of_many_readers_leaves():
+    before = assigned(alike(range(9)), {T: 3})
+    after = assigned(alike(range(1, 9)), {T: 3}, before)
+    assert all(before[member][T] <= after[member][T] for member in after)
+
+
+def test_members_get_only_their_own_topics():
+    target = assigned({"a": [T], "b": [T, U], "c": [U], "d": [b"gone"]}, {T: 2, U: 1, b"unread": 1})
+    assert target == {"a": {T: {0}}, "b": {T: {1}, U: {0}}, "c": {U: {0}}, "d": {}}
