@@ -87,6 +87,7 @@ _LISTENERS: Final = LISTS_OF_LISTENERS | _SECURITY | {"listener.security.protoco
 PRODUCER_EXPIRATION: Final = "producer.id.expiration.ms"
 VERIFICATION: Final = "transaction.partition.verification.enable"
 ASSIGNMENT_INTERVAL: Final = "group.consumer.assignment.interval.ms"
+SHARE_ASSIGNMENT_INTERVAL: Final = "group.share.assignment.interval.ms"
 STREAMS_ASSIGNMENT_INTERVAL: Final = "group.streams.assignment.interval.ms"
 DEAD_LETTER_CREATION: Final = "errors.deadletterqueue.auto.create.topics.enable"
 DEAD_LETTER_PREFIX: Final = "errors.deadletterqueue.topic.name.prefix"
@@ -100,7 +101,6 @@ OF_BALANCER: Final = frozenset(
 )
 """The active controller reads these from the defaults of all brokers."""
 
-_OF_SHARE_GROUPS: Final = ("group.share.assignment.interval.ms",)
 _OF_TIERED_STORAGE: Final = (
     "follower.fetch.last.tiered.offset.enable",
     "remote.fetch.max.wait.ms",
@@ -115,7 +115,6 @@ _OF_TIERED_STORAGE: Final = (
 )
 _OTHER_THREADS: Final = "Barnabas has no such threads: one serves all connections, and those for disks come and go"
 WITHOUT_EFFECT: Final = {
-    **dict.fromkeys(_OF_SHARE_GROUPS, "Barnabas has no share groups"),
     **dict.fromkeys(_OF_TIERED_STORAGE, "Barnabas has no tiered storage"),
     "group.coordinator.cached.buffer.max.bytes": "the group coordinator keeps no buffer between writes",
     "share.coordinator.cached.buffer.max.bytes": "the share coordinator keeps no buffer between writes",
@@ -138,6 +137,7 @@ CHANGEABLE: Final = frozenset(
         PRODUCER_EXPIRATION,
         VERIFICATION,
         ASSIGNMENT_INTERVAL,
+        SHARE_ASSIGNMENT_INTERVAL,
         STREAMS_ASSIGNMENT_INTERVAL,
         DEAD_LETTER_CREATION,
         DEAD_LETTER_PREFIX,

@@ -12,18 +12,11 @@ from typing import Final
 from barnabas.broker.reconfiguration import WITHOUT_EFFECT
 from barnabas.metadata.topic_configs import topic_configs
 
-_NO_SHARE_GROUPS: Final = "Barnabas has no share groups"
 _NO_TIERED_STORAGE: Final = "Barnabas has no tiered storage"
 _JAVA: Final = "Barnabas cannot run Java classes, so a node with such a class does not start"
 _NOT_TUNABLE: Final = "Barnabas does not have this tuning option"
 
 OF_NODES: Final[Mapping[str, tuple[str, ...]]] = {
-    _NO_SHARE_GROUPS: (
-        "group.share.*assign*",
-        "group.share.*heartbeat.*",
-        "group.share.*session.timeout.ms",
-        "group.share.max.size",
-    ),
     _NO_TIERED_STORAGE: ("remote.*", "log.local.*", "log.remote.*"),
     _JAVA: ("*.policy.class.name", "*.plugin.class", "client.quota.callback.class", "security.providers"),
     "a node cannot get tokens with an assertion, so it does not start with another value": (
@@ -52,9 +45,7 @@ OF_TOPICS: Final[Mapping[str, tuple[str, ...]]] = {
     f"{_NO_TIERED_STORAGE}, and refuses `true`": ("remote.storage.enable",),
     _NO_TIERED_STORAGE: ("local.retention.*", "remote.*"),
 }
-OF_GROUPS: Final[Mapping[str, tuple[str, ...]]] = {
-    _NO_SHARE_GROUPS: ("share.assignment.*", "share.heartbeat.*", "share.session.*"),
-}
+OF_GROUPS: Final[Mapping[str, tuple[str, ...]]] = {}
 
 ONLY_AT_START: Final = frozenset({"num.recovery.threads.per.data.dir"})
 """A running broker accepts a change of these without effect, but it does read them from its file."""

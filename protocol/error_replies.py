@@ -71,6 +71,8 @@ _PATHS: Final[Mapping[ApiKey, tuple[str, ...]]] = {
     ApiKey.DELETE_SHARE_GROUP_STATE: (_SHARE_STATES,),
     ApiKey.READ_SHARE_GROUP_STATE_SUMMARY: (_SHARE_STATES,),
     ApiKey.STREAMS_GROUP_DESCRIBE: ("group_ids>groups group_id=",),
+    ApiKey.SHARE_GROUP_DESCRIBE: ("group_ids>groups group_id=",),
+    ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS: ("groups>groups group_id",),
     ApiKey.DESCRIBE_TOPIC_PARTITIONS: ("topics>topics name",),
     ApiKey.ALTER_REPLICA_LOG_DIRS: ("dirs> / topics>results topic_name=name / partitions>partitions partition_index=",),
 }
@@ -80,6 +82,8 @@ If there are several paths, every path that exists in the version applies. A lev
 level to the response.
 """
 _ONLY_PARTS: Final[Mapping[ApiKey, tuple[str, ...]]] = {
+    ApiKey.ALTER_SHARE_GROUP_OFFSETS: ("topics>responses topic_name / partitions>partitions partition_index",),
+    ApiKey.DELETE_SHARE_GROUP_OFFSETS: ("topics>responses topic_name",),
     ApiKey.OFFSET_DELETE: ("topics>topics name / partitions>partitions partition_index",),
 }
 """Paths for responses that have both a top-level error and errors for their parts."""

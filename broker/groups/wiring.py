@@ -13,7 +13,12 @@ from barnabas.broker.coordinators.settings import check_assignment_interval
 from barnabas.broker.coordinators.statistics import GroupStatistics, add_group_metrics
 from barnabas.broker.groups.lag import GroupLags
 from barnabas.broker.groups.share_offsets import ShareOffsets
-from barnabas.broker.reconfiguration import ASSIGNMENT_INTERVAL, STREAMS_ASSIGNMENT_INTERVAL, named
+from barnabas.broker.reconfiguration import (
+    ASSIGNMENT_INTERVAL,
+    SHARE_ASSIGNMENT_INTERVAL,
+    STREAMS_ASSIGNMENT_INTERVAL,
+    named,
+)
 
 if TYPE_CHECKING:
     from barnabas.broker.coordinators.share_states import ShareStates
@@ -26,7 +31,7 @@ def wire_groups(context: BrokerContext) -> Coordinators[GroupCoordinator]:
     kind = group_kind(context.settings, context.image, context.rng, statistics)
     groups = Coordinators(kind, context.replicas, spawn=context.spawn, threads=context.threads)
     context.on_delta(groups.apply_delta)
-    for name in (ASSIGNMENT_INTERVAL, STREAMS_ASSIGNMENT_INTERVAL):
+    for name in (ASSIGNMENT_INTERVAL, SHARE_ASSIGNMENT_INTERVAL, STREAMS_ASSIGNMENT_INTERVAL):
         context.changeable.add(named(name), check_assignment_interval)
     add_group_metrics(context.metrics, groups, statistics)
 

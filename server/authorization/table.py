@@ -36,6 +36,7 @@ from barnabas.server.authorization.groups import (
     streams_group_heartbeat,
 )
 from barnabas.server.authorization.needs import EVERYTHING, Each, Need, Rule, Shown, Topics, Whole
+from barnabas.server.authorization.share_groups import describe_share_group_offsets, share_group_describe
 from barnabas.server.authorization.topics import (
     DeleteTopics,
     Metadata,
@@ -108,6 +109,14 @@ ON_BROKERS: Final[Mapping[ApiKey, Sequence[Need]]] = {
     ApiKey.OFFSET_COMMIT: [_GROUP_MEMBER, Topics(READ, "topics/name")],
     ApiKey.OFFSET_FETCH: [offset_fetch],
     ApiKey.OFFSET_DELETE: [Whole(DELETE, GROUP, "group_id"), Each(READ, TOPIC, "topics/name", always=True)],
+    ApiKey.SHARE_GROUP_HEARTBEAT: [_GROUP_MEMBER, consumer_group_heartbeat],
+    ApiKey.SHARE_GROUP_DESCRIBE: [Each(DESCRIBE, GROUP, "group_ids"), group_operations, share_group_describe],
+    ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS: [describe_share_group_offsets],
+    ApiKey.ALTER_SHARE_GROUP_OFFSETS: [_GROUP_MEMBER, Each(READ, TOPIC, "topics/topic_name", always=True)],
+    ApiKey.DELETE_SHARE_GROUP_OFFSETS: [
+        Whole(DELETE, GROUP, "group_id"),
+        Each(READ, TOPIC, "topics/topic_name", always=True),
+    ],
     # Transactions
     ApiKey.INIT_PRODUCER_ID: [init_producer_id],
     ApiKey.ADD_PARTITIONS_TO_TXN: [add_partitions_to_txn],

@@ -112,6 +112,11 @@ APIS: Final[Mapping[ApiKey, Served]] = {
     ApiKey.OFFSET_COMMIT: Served("groups.offset_commit"),
     ApiKey.OFFSET_FETCH: Served("groups.offset_fetch"),
     ApiKey.OFFSET_DELETE: Served("groups.offset_delete"),
+    ApiKey.SHARE_GROUP_HEARTBEAT: Served("share_groups.heartbeat"),
+    ApiKey.SHARE_GROUP_DESCRIBE: Served("share_groups.describe"),
+    ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS: Served("share_groups.describe_offsets"),
+    ApiKey.ALTER_SHARE_GROUP_OFFSETS: Served("share_groups.alter_offsets"),
+    ApiKey.DELETE_SHARE_GROUP_OFFSETS: Served("share_groups.delete_offsets"),
     # Transactions
     ApiKey.INIT_PRODUCER_ID: Served("transactions.init_producer_id"),
     ApiKey.ADD_PARTITIONS_TO_TXN: Served("transactions.add_partitions_to_txn"),

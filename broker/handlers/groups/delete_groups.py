@@ -6,13 +6,16 @@ v3 has messages, which are only used for groups of other types (KIP-1331).
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from barnabas.broker.groups.share_offsets import ShareOffsets, first_error
 from barnabas.broker.handlers.groups.group_requests import Parts, submit
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import WireError
 from barnabas.protocol.messages.delete_groups import DeleteGroupsRequest, DeleteGroupsResponse
+from barnabas.replicated.groups.group import SHARE
 from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:
@@ -24,24 +27,51 @@ _Result = DeleteGroupsResponse.DeletableGroupResult
 
 
 def make_handler(parts: BrokerParts) -> Handler:
-    return DeleteGroupsHandler(parts.groups).handle
+    return DeleteGroupsHandler(parts.groups, parts.share_offsets, parts.spawn).handle
 
 
 class DeleteGroupsHandler:
     """See the module's text."""
 
-    def __init__(self, coordinators: GroupCoordinators) -> None:
+    def __init__(
+        self, coordinators: GroupCoordinators, share_offsets: ShareOffsets, spawn: Callable[..., None]
+    ) -> None:
         self._coordinators: Final = coordinators
+        self._share_offsets: Final = share_offsets
+        self._spawn: Final = spawn
 
     def handle(self, request: Request[DeleteGroupsRequest]) -> None:
-        """Each coordinator deletes its own groups together. Duplicate names count once."""
+        """Each coordinator deletes its own groups together, except for share groups. Duplicate names count once."""
         by_partition: dict[int, list[str]] = defaultdict(list)
+        share_groups: list[str] = []
         for group_id in dict.fromkeys(request.body.groups_names):
-            by_partition[self._coordinators.partition_for(group_id)].append(group_id)
-        parts = Parts(len(by_partition), partial(_answer, request))
+            if self._is_share_group(group_id):
+                share_groups.append(group_id)
+            else:
+                by_partition[self._coordinators.partition_for(group_id)].append(group_id)
+        parts = Parts(len(by_partition) + len(share_groups), partial(_answer, request))
         for index, group_ids in enumerate(by_partition.values()):
-            waiter = parts.waiter(index, partial(_failed, group_ids))
-            self._delete(group_ids, waiter)
+            self._delete(group_ids, parts.waiter(index, partial(_failed, group_ids)))
+        for index, group_id in enumerate(share_groups, start=len(by_partition)):
+            self._spawn(self._delete_share_group, group_id, parts.waiter(index, partial(_failed, [group_id])))
+
+    def _is_share_group(self, group_id: str) -> bool:
+        try:
+            group = self._coordinators.shard(group_id).machine.groups.get(group_id)
+        except WireError:
+            return False  # `_delete` reports it
+        return group is not None and group.type == SHARE
+
+    async def _delete_share_group(self, group_id: str, waiter: Waiter) -> None:
+        """Its state in the share coordinators goes first."""
+        try:
+            error = first_error((await self._share_offsets.delete(group_id, None)).values())
+        except WireError as refused:
+            error = refused
+        if error is None:
+            self._delete([group_id], waiter)
+        else:
+            waiter.fail(error)
 
     def _delete(self, group_ids: list[str], waiter: Waiter) -> None:
         submit(

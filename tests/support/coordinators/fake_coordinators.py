@@ -20,6 +20,10 @@ class FakeShard:
         self.harness = harness
         self.error: ErrorCode | None = None
 
+    @property
+    def machine(self) -> Any:
+        return self.harness.machine
+
     def submit(self, decide: Callable[..., Any], waiter: Any) -> None:
         """As `Shard`."""
         if self.error is not None:

@@ -14,8 +14,7 @@ from barnabas.protocol.messages.produce import ProduceRequest
 NOT_SERVED = {
     ApiKey.ALTER_REPLICA_LOG_DIRS,
     ApiKey.INITIALIZE_SHARE_GROUP_STATE, ApiKey.READ_SHARE_GROUP_STATE, ApiKey.WRITE_SHARE_GROUP_STATE,
-    ApiKey.DELETE_SHARE_GROUP_STATE, ApiKey.READ_SHARE_GROUP_STATE_SUMMARY, ApiKey.SHARE_GROUP_DESCRIBE,
-     ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS,
+    ApiKey.DELETE_SHARE_GROUP_STATE, ApiKey.READ_SHARE_GROUP_STATE_SUMMARY,
 }  # fmt: skip
 SERVED = [ApiKey(key) for key in API_VERSIONS if key not in NOT_SERVED]
 PLAIN = {"string": "x", "uuid": b"u" * 16, "bool": True, "bytes": b"", "compact_bytes": b"", "records": None}

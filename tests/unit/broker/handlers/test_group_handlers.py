@@ -51,7 +51,7 @@ class House:
             LeaveGroupHandler(groups),
             DescribeGroupsHandler(groups),
             ListGroupsHandler(groups),
-            DeleteGroupsHandler(groups),
+            DeleteGroupsHandler(groups, share_offsets=None, spawn=None),
             OffsetCommitHandler(groups, cache),
             OffsetFetchHandler(groups, cache),
             OffsetDeleteHandler(groups, cache),

@@ -1,0 +1,1 @@
+"""The handlers for the members and the start offsets of share groups."""
