@@ -26,6 +26,9 @@ from bench.workloads.records import HEADERS
 
 STORED = 150_000
 """Records of 100 B for the consumers."""
+_AS_COLUMNS = {"produce 100 B": "produce-columns", "consume 100 B in batches": "consume-columns"}
+"""In these loads our client also takes turns with columns. Its rival there is the fastest one."""
+_FASTEST = "confluent-kafka"
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +36,8 @@ class _Player:
     column: str
     library: str
     environment: Mapping[str, str] = field(default_factory=dict)
+    action: str | None = None
+    """In place of the load's own."""
 
 
 def python_clients(ours: Sequence[Contender]) -> dict[str, Figures]:
@@ -50,18 +55,28 @@ def python_clients(ours: Sequence[Contender]) -> dict[str, Figures]:
             ("one record at a time", "one-at-a-time", 100),
         ):
             print(f"  {title}", file=sys.stderr, flush=True)
-            answers: dict[str, list[Any]] = {player.column: [] for player in players}
-            for turn, player in enumerate(turns.rounds(players)):
+            own = _AS_COLUMNS.get(title)
+            kinds = () if own is None else (("columns", OUR_CLIENT), ("columns, asyncio", ASYNCIO))
+            everybody = [*players, *(_Player(kind, library, action=own) for kind, library in kinds)]
+            answers: dict[str, list[Any]] = {player.column: [] for player in everybody}
+            for turn, player in enumerate(turns.rounds(everybody)):
                 if action.startswith("consume"):
                     answer = _run(player, action, cluster, "stored", number)
                 else:
                     answer = _produce(player, action, cluster, f"{action}.{number}.{turn}", number)
                 answers[player.column].append(answer)
-            on_asyncio = answers.pop(ASYNCIO)
+            on_asyncio, as_columns = answers.pop(ASYNCIO), {kind: answers.pop(kind) for kind, _ in kinds}
             for column, of_one in answers.items():
                 found[column] |= _figures(title, of_one)
             found[OUR_CLIENT] |= _figures(f"{title}, asyncio", on_asyncio)
             found[RIVAL_CLIENT] |= _figures(f"{title}, asyncio", answers[RIVAL_CLIENT])
+            for kind, of_ours in as_columns.items():
+                row = f"{title.removesuffix(' in batches')} as {kind}"
+                for column, of_one in {
+                    OUR_CLIENT: of_ours,
+                    **{n: answers[n] for n in (RIVAL_CLIENT, _FASTEST)},
+                }.items():
+                    found[column] |= _figures(row, of_one)
     return found
 
 
@@ -91,7 +106,7 @@ def _fill(cluster: Cluster, topic: str) -> None:
 
 def _run(player: _Player, action: str, cluster: Cluster, topic: str, number: int) -> Any:
     """What one process measured. `number` is the size of a value, or how many records there are to read."""
-    arguments = [player.library, action, cluster.bootstrap, topic, str(number)]
+    arguments = [player.library, player.action or action, cluster.bootstrap, topic, str(number)]
     command = [sys.executable, "-m", "bench.clients.programs", *arguments]
     try:
         environment = {**os.environ, **player.environment}

@@ -136,6 +136,44 @@ def our_consume(bootstrap: str, topic: str, total: int, *, each: bool, on_asynci
     return start(run)
 
 
+def our_produce_columns(bootstrap: str, topic: str, size: int, *, on_asyncio: bool) -> dict[str, Any]:
+    ours, start = _ours(on_asyncio)
+
+    async def run() -> dict[str, Any]:
+        keys, values = map(list, zip(*messages(size), strict=True))
+        headers, sent = [HEADERS] * CHUNK, 0
+        async with ours.Producer(bootstrap, linger=LINGER_MS / 1000, batch_size=BATCH) as producer:
+            await producer.send(topic, b"first")
+            meter = Meter()
+            while meter.seconds < SECONDS:
+                receipt = await producer.send_columns_soon(topic, values, keys=keys, headers=headers)
+                sent += CHUNK
+            await producer.flush()
+            await receipt.wait()
+            return meter.read(sent)
+
+    return start(run)
+
+
+def our_consume_columns(bootstrap: str, topic: str, total: int, *, on_asyncio: bool) -> dict[str, Any]:
+    ours, start = _ours(on_asyncio)
+
+    async def run() -> dict[str, Any]:
+        async with ours.Consumer(bootstrap) as consumer:
+            await consumer.assign({(topic, number): "earliest" for number in range(PARTITIONS)})
+            await consumer.next_columns(1)
+            meter, seen, size = Meter(), 1, 0
+            async for columns in consumer.columns():
+                for key, value, headers in zip(columns.keys, columns.values, columns.headers, strict=True):
+                    size += len(key or b"") + len(value or b"") + len(headers)
+                seen += len(columns)
+                if seen == total:
+                    break
+            return meter.read(seen)
+
+    return start(run)
+
+
 def our_one_at_a_time(bootstrap: str, topic: str, size: int, *, on_asyncio: bool = False) -> dict[str, Any]:
     ours, start = _ours(on_asyncio)
     key, value = messages(size)[0]
@@ -393,6 +431,9 @@ def main() -> None:
     client, action, bootstrap, topic, number = sys.argv[1:]
     if action == "produce":
         found = PRODUCE[client](bootstrap, topic, int(number))
+    elif action.endswith("-columns"):
+        program = our_produce_columns if action == "produce-columns" else our_consume_columns
+        found = program(bootstrap, topic, int(number), on_asyncio=client == ASYNCIO)
     elif action == "one-at-a-time":
         found = ONE_AT_A_TIME[client](bootstrap, topic, int(number))
     else:
