@@ -21,7 +21,8 @@ class Columns(Generic[K, V]):
     timestamps: list[int]
     keys: list[K]
     values: list[V]
-    headers: list[list[tuple[str, bytes | None]]]
+    headers: list[tuple[tuple[str, bytes | None], ...]]
+    """For each record, a tuple of names and values."""
     timestamp_type: Literal["CreateTime", "LogAppendTime"] = field(default="CreateTime", compare=False, repr=False)
     """Whether the producers or the broker have set `timestamps`."""
 

@@ -93,13 +93,14 @@ def _produce(player: _Player, action: str, cluster: Cluster, topic: str, size: i
 
 
 def _fill(cluster: Cluster, topic: str) -> None:
-    """Write batches as a busy producer makes them."""
+    """Write batches as a busy producer makes them. Each record has a trace id of its own."""
     topics.create(cluster, topic, PARTITIONS)
     settings = {"linger.ms": 100, "batch.size": BATCH, "queue.buffering.max.messages": STORED}
     producer = Producer({**client(cluster.bootstrap), **settings})
     chunk = messages(100)
-    for key, value in chunk * (STORED // len(chunk)):
-        producer.produce(topic, value, key, headers=HEADERS)
+    (name, _), *others = HEADERS
+    for number, (key, value) in enumerate(chunk * (STORED // len(chunk))):
+        producer.produce(topic, value, key, headers=[(name, b"%032x" % number), *others])
     if producer.flush(topics.TIMEOUT):
         raise topics.TooSlow(f"{topic} could not be filled")
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Sequence
+from functools import reduce
 from operator import lt
 from typing import Any, Final, TypeAlias
 
@@ -37,7 +38,7 @@ class ColumnReader:
         `batches` says of each batch whether to skip it. Batches that were read to their end are removed.
         """
         first = batches[0][0]
-        lists: _Lists = ([], [], [], [], [])
+        lists = _none()
         while batches and len(lists[0]) < most and (batches[0][0] is first or not cursor.is_at_end):
             batch, skipped = batches[0]
             if batch.leader_epoch != first.leader_epoch or batch.log_append_time != first.log_append_time:
@@ -48,8 +49,7 @@ class ColumnReader:
                     return None
                 break
             taken, is_all = part
-            for column, more in zip(lists, taken, strict=True):
-                column.extend(more)
+            lists = _joined(lists, taken)
             cursor.epoch = batch.leader_epoch
             if taken[0]:
                 cursor.offset = taken[0][-1] + 1
@@ -87,15 +87,25 @@ class ColumnReader:
         if self._check_crcs and not batch.verify_crc():
             return None
         try:
-            portions: list[_Lists] = [] if skipped or batch.is_control else list(batch.columns())
+            portions: list[_Lists] = [] if skipped or batch.is_control else list(batch.frozen_columns())
         except CorruptRecords:
             return None
-        lists: _Lists = portions[0] if portions else ([], [], [], [], [])
-        for portion in portions[1:]:
-            for column, more in zip(lists, portion, strict=True):
-                column.extend(more)
+        lists = reduce(_joined, portions, _none())
         offsets = lists[0]
         return lists if all(map(lt, offsets, offsets[1:])) else None
+
+
+def _none() -> _Lists:
+    return [], [], [], [], []
+
+
+def _joined(lists: _Lists, more: _Lists) -> _Lists:
+    """It uses up both."""
+    if not lists[0]:
+        return more
+    for column, items in zip(lists, more, strict=True):
+        column.extend(items)
+    return lists
 
 
 def columns_of(cursor: Cursor, records: Sequence[ConsumerRecord[K, V]]) -> Columns[K, V]:
@@ -107,6 +117,6 @@ def columns_of(cursor: Cursor, records: Sequence[ConsumerRecord[K, V]]) -> Colum
         [record.timestamp for record in records],
         [record.key for record in records],
         [record.value for record in records],
-        [record.headers for record in records],
+        [tuple(record.headers) for record in records],
         records[0].timestamp_type if records else "CreateTime",
     )

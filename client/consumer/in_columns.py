@@ -16,7 +16,7 @@ from barnabas.client.consumer.parts import ConsumerParts
 from barnabas.client.positions import K, V
 from barnabas.client.settings import check_at_least
 
-MAX_IN_COLUMNS: Final = 2000
+MAX_IN_COLUMNS: Final = 1000
 
 
 class _Iterator(AsyncIterator[Columns[K, V]]):

@@ -22,7 +22,7 @@
 #include <stdint.h>
 #include <string.h>
 
-enum { NO_TIMESTAMP = -1, MOST_OFFENDERS = 100, LONGEST_VARINT = 10, KNOWN_NAMES = 16 };
+enum { NO_TIMESTAMP = -1, MOST_OFFENDERS = 100, LONGEST_VARINT = 10, LAST_HEADERS = 16 };
 enum { RECORD_OVERHEAD = 21, HEADER_OVERHEAD = 10 };
 
 static bool damaged(const char *why) {
@@ -191,43 +191,53 @@ static PyObject *bytes_of(const Reader *reader, Field field) {
     return PyBytes_FromStringAndSize(address(reader, field.start), (Py_ssize_t)field.length);
 }
 
-/* The name that each of a record's first headers had last time. Most records repeat them, and so share the strings. */
-typedef struct {
-    Field field[KNOWN_NAMES];
-    PyObject *text[KNOWN_NAMES];
-} Names;
+static bool is_same(const Reader *reader, Field a, Field b) {
+    return a.length == b.length &&
+           (a.length <= 0 || !memcmp(address(reader, a.start), address(reader, b.start), (size_t)a.length));
+}
 
-static PyObject *name_of(const Reader *reader, Field name, Names *known, int64_t index) {
-    const char *bytes = address(reader, name.start);
-    if (index >= KNOWN_NAMES) return PyUnicode_DecodeUTF8(bytes, (Py_ssize_t)name.length, "replace");
-    if (!known->text[index] || known->field[index].length != name.length ||
-        memcmp(address(reader, known->field[index].start), bytes, (size_t)name.length)) {
-        Py_XDECREF(known->text[index]);
-        known->text[index] = PyUnicode_DecodeUTF8(bytes, (Py_ssize_t)name.length, "replace");
-        known->field[index] = name;
-    }
-    return Py_XNewRef(known->text[index]);
+/* The last header at one index. Most records repeat its name and many its value, and then they share the objects. */
+typedef struct {
+    Field name, value;
+    PyObject *pair;
+} Header;
+
+static PyObject *pair_of(const Reader *reader, Field name, Field value, Header *last) {
+    bool has_name = last->pair && is_same(reader, name, last->name);
+    if (has_name && is_same(reader, value, last->value)) return Py_NewRef(last->pair);
+    PyObject *text = has_name ? Py_NewRef(PyTuple_GetItem(last->pair, 0))
+                              : PyUnicode_DecodeUTF8(address(reader, name.start), (Py_ssize_t)name.length, "replace");
+    PyObject *content = text ? bytes_of(reader, value) : NULL;
+    PyObject *pair = content ? PyTuple_Pack(2, text, content) : NULL;
+    if (pair) PyObject_GC_UnTrack(pair); /* it cannot be part of a cycle */
+    Py_XDECREF(text);
+    Py_XDECREF(content);
+    Py_XDECREF(last->pair);
+    *last = (Header){name, value, Py_XNewRef(pair)};
+    return pair;
 }
 
 /* Takes a copy of the reader, to go back to the headers. read_record has found that all of them are there. */
-static PyObject *headers_of(Reader reader, const Record *record, Names *known) {
-    PyObject *headers = PyList_New(0);
+static PyObject *headers_of(Reader reader, const Record *record, Header *last, bool as_tuple) {
+    Py_ssize_t count = (Py_ssize_t)record->header_count;
+    PyObject *headers = as_tuple ? PyTuple_New(count) : PyList_New(count);
     reader.at = (Py_ssize_t)record->headers_start;
-    for (int64_t i = 0; headers && i < record->header_count; i++) {
+    for (Py_ssize_t i = 0; headers && i < count; i++) {
         Field name, value;
-        PyObject *text = NULL, *content = NULL, *pair = NULL;
-        if (read_header(&reader, record->end, &name, &value) && (text = name_of(&reader, name, known, i)) &&
-            (content = bytes_of(&reader, value)) && (pair = PyTuple_Pack(2, text, content)))
-            PyObject_GC_UnTrack(pair); /* it cannot be part of a cycle */
-        if (!append(headers, pair)) Py_CLEAR(headers);
-        Py_XDECREF(text);
-        Py_XDECREF(content);
+        bool is_read = read_header(&reader, record->end, &name, &value);
+        PyObject *pair = is_read ? pair_of(&reader, name, value, &last[i % LAST_HEADERS]) : NULL;
+        if (!pair || (as_tuple ? PyTuple_SetItem(headers, i, pair) : PyList_SetItem(headers, i, pair)))
+            Py_CLEAR(headers);
     }
+    if (headers && as_tuple && count) PyObject_GC_UnTrack(headers);
     return headers;
 }
 
-/* Both decode and outline. */
-static PyObject *columns(PyObject *arguments, bool with_contents) {
+typedef enum { OUTLINE, HEADER_LISTS, HEADER_TUPLES } Form;
+
+/* decode, decode_frozen and outline. */
+static PyObject *columns(PyObject *arguments, Form form) {
+    bool with_contents = form != OUTLINE;
     Reader reader = {0};
     Py_ssize_t count;
     long long base_offset, base_timestamp;
@@ -235,7 +245,8 @@ static PyObject *columns(PyObject *arguments, bool with_contents) {
         return NULL;
     PyObject *offsets = PyList_New(0), *timestamps = PyList_New(0), *keys = PyList_New(0), *values = PyList_New(0),
              *headers = PyList_New(0), *result = NULL;
-    Names names = {0};
+    Header last[LAST_HEADERS] = {0};
+    int64_t last_delta = 0;
     /* No list here can be garbage yet, but the collector would search them after every few hundred records. */
     int was_collecting = PyGC_Disable();
     if (!offsets || !timestamps || !keys || !values || !headers) goto done;
@@ -251,18 +262,21 @@ static PyObject *columns(PyObject *arguments, bool with_contents) {
             PyErr_Clear(); /* the next call starts at this record, and raises the error */
             break;
         }
+        bool is_same_time = i && record.timestamp_delta == last_delta;
+        last_delta = record.timestamp_delta;
         if (!append(offsets, PyLong_FromLongLong(plus(base_offset, record.offset_delta))) ||
-            !append(timestamps, PyLong_FromLongLong(plus(base_timestamp, record.timestamp_delta))) ||
+            !append(timestamps, is_same_time ? Py_XNewRef(PyList_GetItem(timestamps, i - 1))
+                                             : PyLong_FromLongLong(plus(base_timestamp, last_delta))) ||
             !append(keys, bytes_of(&reader, record.key)) ||
             !append(values, with_contents ? bytes_of(&reader, record.value) : PyBool_FromLong(record.value.length < 0)) ||
-            (with_contents && !append(headers, headers_of(reader, &record, &names))))
+            (with_contents && !append(headers, headers_of(reader, &record, last, form == HEADER_TUPLES))))
             goto done;
     }
     result = with_contents ? Py_BuildValue("n(OOOOO)", end, offsets, timestamps, keys, values, headers)
                            : Py_BuildValue("n(OOOO)", end, offsets, timestamps, keys, values);
 done:
     if (was_collecting) PyGC_Enable();
-    for (int i = 0; i < KNOWN_NAMES; i++) Py_XDECREF(names.text[i]);
+    for (int i = 0; i < LAST_HEADERS; i++) Py_XDECREF(last[i].pair);
     Py_XDECREF(offsets);
     Py_XDECREF(timestamps);
     Py_XDECREF(keys);
@@ -272,8 +286,11 @@ done:
     return result;
 }
 
-static PyObject *decode(PyObject *Py_UNUSED(module), PyObject *arguments) { return columns(arguments, true); }
-static PyObject *outline(PyObject *Py_UNUSED(module), PyObject *arguments) { return columns(arguments, false); }
+static PyObject *decode(PyObject *Py_UNUSED(module), PyObject *arguments) { return columns(arguments, HEADER_LISTS); }
+static PyObject *decode_frozen(PyObject *Py_UNUSED(module), PyObject *arguments) {
+    return columns(arguments, HEADER_TUPLES);
+}
+static PyObject *outline(PyObject *Py_UNUSED(module), PyObject *arguments) { return columns(arguments, OUTLINE); }
 
 /* ---- Writing ---- */
 
@@ -471,6 +488,7 @@ static PyObject *fnv1a(PyObject *Py_UNUSED(module), PyObject *data) {
 static PyMethodDef functions[] = {
     {"check", check, METH_VARARGS, NULL},
     {"decode", decode, METH_VARARGS, NULL},
+    {"decode_frozen", decode_frozen, METH_VARARGS, NULL},
     {"outline", outline, METH_VARARGS, NULL},
     {"encode", encode, METH_VARARGS, NULL},
     {"retain", retain, METH_VARARGS, NULL},

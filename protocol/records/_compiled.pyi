@@ -1,6 +1,7 @@
 # The compiled functions have the signatures of their twins.
 from barnabas.protocol.records.pure_python import check as check
 from barnabas.protocol.records.pure_python import decode as decode
+from barnabas.protocol.records.pure_python import decode_frozen as decode_frozen
 from barnabas.protocol.records.pure_python import encode as encode
 from barnabas.protocol.records.pure_python import fnv1a as fnv1a
 from barnabas.protocol.records.pure_python import murmur2 as murmur2

@@ -35,7 +35,7 @@ from barnabas.protocol.types import Buffer, decode_varint
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from barnabas.protocol.records.pure_python import Columns, Outline
+    from barnabas.protocol.records.pure_python import Columns, FrozenColumns, Outline
 
 __all__ = [
     "BATCH_OVERHEAD",
@@ -103,7 +103,7 @@ _COMPRESSIONS = tuple(Compression)
 _SEQUENCES = 1 << 31
 _PORTION_RECORDS = 1024
 """The most records that are decoded at once. A megabyte of tiny records would make twenty megabytes of objects."""
-_Portion = TypeVar("_Portion", "Columns", "Outline")
+_Portion = TypeVar("_Portion", "Columns", "FrozenColumns", "Outline")
 
 
 class ControlType(IntEnum):
@@ -306,6 +306,10 @@ class RecordBatch:
         before it.
         """
         return self._portions(loops.decode, self.payload(max_bytes) if self._has_payload() else b"")
+
+    def frozen_columns(self, max_bytes: int = DEFAULT_MAX_DECOMPRESSED) -> Iterator[FrozenColumns]:
+        """Like `columns`, but cheaper: each record's headers are a tuple."""
+        return self._portions(loops.decode_frozen, self.payload(max_bytes) if self._has_payload() else b"")
 
     def outlines(self, payload: Buffer | None = None) -> Iterator[Outline]:
         """Like `columns`, but cheaper: lists of offsets, timestamps, keys, and whether each record is a tombstone.

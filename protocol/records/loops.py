@@ -15,6 +15,7 @@ __all__ = [
     "WHY_NOT_COMPILED",
     "check",
     "decode",
+    "decode_frozen",
     "describe",
     "encode",
     "fnv1a",
@@ -40,6 +41,7 @@ if COMPILED:
     from barnabas.protocol.records._compiled import (  # pyright: ignore[reportMissingModuleSource]
         check,
         decode,
+        decode_frozen,
         encode,
         fnv1a,
         murmur2,
@@ -48,7 +50,17 @@ if COMPILED:
         retain,
     )
 else:
-    from barnabas.protocol.records.pure_python import check, decode, encode, fnv1a, murmur2, outline, plain_size, retain
+    from barnabas.protocol.records.pure_python import (
+        check,
+        decode,
+        decode_frozen,
+        encode,
+        fnv1a,
+        murmur2,
+        outline,
+        plain_size,
+        retain,
+    )
 
 
 def describe() -> str:

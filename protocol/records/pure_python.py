@@ -18,6 +18,8 @@ from barnabas.protocol.types import Buffer
 Header: TypeAlias = tuple[str, bytes | None]
 Columns: TypeAlias = tuple[list[int], list[int], list[bytes | None], list[bytes | None], list[list[Header]]]
 """Offsets, timestamps (ms), keys, values and headers."""
+FrozenColumns: TypeAlias = tuple[list[int], list[int], list[bytes | None], list[bytes | None], list[tuple[Header, ...]]]
+"""The same, with a tuple for each record's headers."""
 Outline: TypeAlias = tuple[list[int], list[int], list[bytes | None], list[bool]]
 """Offsets, timestamps (ms), keys, and whether each record is a tombstone."""
 Findings: TypeAlias = tuple[int, int, bool, list[int], list[tuple[int, int]]]
@@ -274,6 +276,14 @@ def _decode_usual(data: Buffer, at: int, count: int, base_offset: int, base_time
     except IndexError:
         pass  # the record is damaged, and `_Reader` says how
     return done
+
+
+def decode_frozen(
+    data: Buffer, position: int, count: int, base_offset: int, base_timestamp: int, /
+) -> tuple[int, FrozenColumns]:
+    """Like `decode`, with headers in tuples. Compiled, this is faster: the garbage collector need not look at them."""
+    position, (offsets, timestamps, keys, values, headers) = decode(data, position, count, base_offset, base_timestamp)
+    return position, (offsets, timestamps, keys, values, list(map(tuple, headers)))
 
 
 def outline(data: Buffer, position: int, count: int, base_offset: int, base_timestamp: int, /) -> tuple[int, Outline]:

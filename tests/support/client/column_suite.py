@@ -50,7 +50,7 @@ async def check_columns_go_where_single_records_go(bootstrap):
     rows = await read_rows(bootstrap, topic, value_deserializer=json.loads)
     assert len(rows) == 602
     found = [rows[place] for place in zip(sent.partitions, sent.offsets, strict=True)]
-    assert found == list(zip(sent.timestamps, keys, values, headers, strict=True))
+    assert found == list(zip(sent.timestamps, keys, values, map(tuple, headers), strict=True))
 
 
 async def check_columns_are_processed_exactly_once(bootstrap):

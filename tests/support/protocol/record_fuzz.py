@@ -46,6 +46,7 @@ def compare(compiled, data, count, base, cuts, keep):
         ("check", first, more, count, base, *bounds),
         ("decode", whole, 0, count, base, base),
         ("decode", whole, cuts[0] - 1 if cuts else len(data) + 1, count, 0, base),
+        ("decode_frozen", whole, 0, count, base, base),
         ("outline", whole, 0, count, base, base),
         ("retain", whole, _exact(keep), base, base // 2),
         ("murmur2", whole),
@@ -69,7 +70,7 @@ def _number(chance):
 
 def _timestamp(chance, base):
     """Often near the base, as real ones are: the twin reads those in a way of their own."""
-    near = base + chance.choice([0, -1, 63, 64, 8191, 8192, (1 << 20) - 1, 1 << 20])
+    near = base + chance.choice([0, 0, -1, 63, 64, 8191, 8192, (1 << 20) - 1, 1 << 20])
     return near if abs(near) < INT64 and chance.random() < 0.7 else _number(chance)
 
 
