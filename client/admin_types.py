@@ -246,6 +246,16 @@ class GroupDescription:
 
 
 @dataclass(frozen=True, slots=True)
+class ShareOffset:
+    """A share group's place in a partition. All records before `start_offset` are done, and `lag` counts those after
+    it that are not. Each is None if the group has not begun there yet.
+    """
+
+    start_offset: int | None
+    lag: int | None
+
+
+@dataclass(frozen=True, slots=True)
 class TransactionListing:
     """A transactional id in a list. `state` is for example "Ongoing" or "CompleteCommit"; `coordinator` is a broker's
     id.

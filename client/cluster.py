@@ -117,6 +117,7 @@ class Cluster(TrioClient):
         self._connections: Final[dict[tuple[Address, str], ClientConnection]] = {}
         self._traffic: Final[dict[Address, Traffic]] = {}
         self._purposes = 0
+        self._lasting: Final[set[str]] = set()
         self.asked: Final = trio.Event()
         """Set when the first request goes to a broker."""
         self.answered = False
@@ -174,10 +175,16 @@ class Cluster(TrioClient):
         """The connection to a broker for this purpose, if there is one."""
         return self._connections.get(((node.host, node.port), purpose))
 
-    def own_purpose(self, what: str) -> str:
-        """A new purpose, for a connection that nobody else uses."""
+    def own_purpose(self, what: str, *, lasting: bool = False) -> str:
+        """A new purpose, for a connection that nobody else uses.
+
+        A `lasting` connection logs in again before its login expires. Others are replaced then.
+        """
         self._purposes += 1
-        return f"{what} {self._purposes}"
+        purpose = f"{what} {self._purposes}"
+        if lasting:
+            self._lasting.add(purpose)
+        return purpose
 
     async def request(
         self,
@@ -267,7 +274,7 @@ class Cluster(TrioClient):
             if connection is None:
                 if known is not None and not known.closed:
                     known.retire()
-                connection = self._connections[key] = await self._connect(key[0])
+                connection = self._connections[key] = await self._connect(key[0], lasting=key[1] in self._lasting)
                 connection.on_close(lambda closed: self._forget_connection(key, closed))
             if node is not None and connection.identity != (self.view.cluster_id, node.id):
                 await connection.identify(self.view.cluster_id, node.id)
@@ -280,7 +287,7 @@ class Cluster(TrioClient):
             return None
         return known
 
-    async def _connect(self, address: Address) -> ClientConnection:
+    async def _connect(self, address: Address, *, lasting: bool) -> ClientConnection:
         host, port = address
         if self._nursery is None:
             raise ClientClosed("the client is not open: use it inside its `async with` block")
@@ -295,6 +302,7 @@ class Cluster(TrioClient):
                     nursery=self._nursery,
                     request_timeout=self.request_timeout,
                     credentials=self._credentials,
+                    stays_logged_in=lasting,
                     traffic=traffic,
                 )
         except (CannotConnect, AuthenticationFailed):

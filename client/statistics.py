@@ -114,3 +114,21 @@ class ConsumerStatistics(Statistics):
     def lag(self) -> int:
         """The sum of the partitions' lags that are known."""
         return sum(partition.lag or 0 for partition in self.partitions.values())
+
+
+@dataclass(frozen=True, slots=True)
+class ShareConsumerStatistics(Statistics):
+    """The figures of a share consumer."""
+
+    records_buffered: int
+    """The records that wait for you now."""
+    records_in_progress: int
+    """The records that you have now, which are locked and have no outcome."""
+    records_acquired: int
+    records_acknowledged: int
+    records_released: int
+    records_rejected: int
+    acknowledgements_failed: int
+    """Outcomes, of any of those three kinds, that no broker confirmed."""
+    records_returned_unseen: int
+    """Records that were given back or lost before you took them."""

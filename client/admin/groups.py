@@ -7,6 +7,8 @@ from typing import Final
 
 from barnabas.client.admin.every_broker import ask_every_broker
 from barnabas.client.admin.one_by_one import for_each, only
+from barnabas.client.admin.share_groups import describe_share_group
+from barnabas.client.admin.streams_groups import describe_streams_group
 from barnabas.client.admin_types import GroupDescription, GroupListing, GroupMember
 from barnabas.client.cluster import Cluster
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
@@ -43,7 +45,7 @@ async def list_groups(cluster: Cluster, *, states: Iterable[str] = (), types: It
 
 
 async def describe_groups(cluster: Cluster, groups: Iterable[str]) -> dict[str, GroupDescription | ClientError]:
-    """Describe these groups, of either protocol. The error is GROUP_ID_NOT_FOUND if a group does not exist."""
+    """Describe these groups, of any type. The error is GROUP_ID_NOT_FOUND if a group does not exist."""
     return await for_each(groups, lambda group: _describe(cluster, group))
 
 
@@ -52,8 +54,26 @@ def _coordinator(cluster: Cluster, group: str) -> Coordinator:
 
 
 async def _describe(cluster: Cluster, group: str) -> GroupDescription:
-    """Try the new protocol's request first. If that does not find the group, it is classic or does not exist."""
+    """Each type of group has a request of its own, which does not find groups of other types."""
     coordinator = _coordinator(cluster, group)
+    try:
+        return await _describe_consumers(coordinator, group)
+    except BrokerError as error:
+        if error.code != ErrorCode.GROUP_ID_NOT_FOUND:
+            raise
+        not_found = error
+    try:
+        return await describe_share_group(coordinator, group)
+    except BrokerError as error:
+        if error.code not in (ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION):
+            raise
+    if (streams := await describe_streams_group(cluster, coordinator, await coordinator.find(), group)) is not None:
+        return streams
+    raise not_found
+
+
+async def _describe_consumers(coordinator: Coordinator, group: str) -> GroupDescription:
+    """Try the new protocol's request first, and then the classic one."""
     node = await coordinator.find()
     try:
         modern = await coordinator.ask(

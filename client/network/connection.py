@@ -430,6 +430,7 @@ async def connect(
     negotiate: bool = True,
     max_response_bytes: int = _MAX_FRAME_BYTES,
     credentials: Credentials | None = None,
+    stays_logged_in: bool = False,
     traffic: Traffic | None = None,
 ) -> ClientConnection:
     """Connect to a node. By default, also ask for its versions. With credentials, log in.
@@ -471,7 +472,7 @@ async def connect(
             except NoToken as error:
                 raise CannotConnect(address, str(error)) from None
             connection.fresh_until = trio.current_time() + lifetime
-            if isinstance(network, LoginNetwork):
+            if stays_logged_in or isinstance(network, LoginNetwork):
                 log_in = partial(authenticate, connection.address, connection.request, credentials)
                 nursery.start_soon(_stay_logged_in, connection, log_in, lifetime)
     except BaseException:

@@ -1,0 +1,221 @@
+"""The share consumer for synchronous code. The client's thread renews the locks while your code blocks."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from contextvars import copy_context
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Generic, Self, TypeVar, Unpack
+
+from barnabas.client.arguments import nouns
+from barnabas.client.arguments.rules import plain_function
+from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
+from barnabas.client.errors import UnreadableRecords
+from barnabas.client.positions import Place
+from barnabas.client.queues.leases import ACCEPT, RELEASE, ShareRecord
+from barnabas.client.queues.share_consumer import (
+    MAX_RECORDS,
+    RULES,
+    log_failure,
+    log_unreadable,
+)
+from barnabas.client.queues.share_consumer import ShareConsumer as AsyncShareConsumer
+from barnabas.client.statistics import ShareConsumerStatistics
+
+if TYPE_CHECKING:
+    from barnabas.client.blocking.share_settings import ReadK, ReadV, ShareConsumerSettings
+    from barnabas.client.cluster import Bootstrap
+else:
+    ReadK, ReadV = TypeVar("ReadK"), TypeVar("ReadV")
+
+_Client = AsyncShareConsumer[Any, Any]
+_Records = list[ShareRecord[Any, Any]]
+
+
+class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
+    """Takes the arguments of `barnabas.client.ShareConsumer`. Several threads may each run a loop over it."""
+
+    def __init__(
+        self,
+        bootstrap: Bootstrap,
+        *,
+        group: str,
+        topics: Iterable[str],
+        **settings: Unpack[ShareConsumerSettings[ReadK, ReadV]],
+    ) -> None:
+        others: dict[str, Any] = {"group": group, "topics": RULES["topics"](topics, "topics"), **settings}
+        super().__init__(
+            partial(AsyncShareConsumer, nouns.bootstrap(bootstrap, "bootstrap"), **others),
+            why_not_in_child="two processes cannot share a member's records",
+        )
+
+    def __iter__(self) -> Iterator[ShareRecord[ReadK, ReadV]]:
+        return _RecordLoop(self)
+
+    def batches(
+        self, max_records: int = MAX_RECORDS, max_wait: float = 0.0
+    ) -> Iterator[list[ShareRecord[ReadK, ReadV]]]:
+        """Iterate over lists of records, as `barnabas.client.ShareConsumer.batches` does."""
+        most = MAX_RECORDS if max_records is None else RULES["max_records"](max_records, "max_records")
+        return _BatchLoop(self, most, RULES["max_wait"](max_wait or 0.0, "max_wait"))
+
+    def read(self, max_records: int = MAX_RECORDS, max_wait: float = 1.0) -> list[ShareRecord[ReadK, ReadV]]:
+        """Up to `max_records` records as soon as there are any. Call `acknowledge`, `release` or `reject` for each."""
+        return _take(self._thread, lambda client: client.read(max_records, max_wait))
+
+    def run(self, handler: Callable[[ShareRecord[ReadK, ReadV]], object], *, concurrency: int = 1) -> None:
+        """Call a plain function for each record, in `concurrency` threads, until `stop`.
+
+        A handler that returns acknowledges its record. If the handler or a deserializer raises an exception, it is
+        logged and the record is released. Ctrl-C waits for the running handlers, and a second Ctrl-C does not.
+        """
+        plain_function(handler, "handler")
+        errors: list[BaseException] = []
+        ended = [threading.Event() for _ in range(RULES["concurrency"](concurrency, "concurrency"))]
+        stop = self._thread.client.stop
+
+        def work(has_ended: threading.Event) -> None:
+            try:
+                self._work(handler)
+            except BaseException as error:  # noqa: BLE001 - raised in the thread that waits for it
+                errors.append(error)
+                stop()
+            finally:
+                has_ended.set()
+
+        started: list[threading.Event] = []
+        try:
+            for event in ended:
+                threading.Thread(
+                    target=copy_context().run, args=(work, event), name="barnabas-handler", daemon=True
+                ).start()
+                started.append(event)
+            for event in started:
+                event.wait()
+        finally:
+            stop()
+            for event in started:
+                event.wait()
+        if errors:
+            raise errors[0]
+
+    def _work(self, handler: Callable[[ShareRecord[ReadK, ReadV]], object]) -> None:
+        spans = self._thread.client._spans
+        while True:
+            try:
+                for record in self:
+                    try:
+                        with nullcontext() if spans is None else spans.processing(record):
+                            handler(record)
+                    except Exception:  # noqa: BLE001 - logged, and the group delivers the record again
+                        log_failure(record)
+                        _settle(self._thread, [record], RELEASE)
+                return
+            except UnreadableRecords as error:
+                log_unreadable(error)
+
+    def stop(self) -> None:
+        """Take no more records. Each loop ends when its body has finished. A signal handler may call this."""
+        self._thread.client.stop()
+
+    def acknowledge(self, record: ShareRecord[Any, Any]) -> None:
+        """The record is done, and the group will not deliver it again. A record's first outcome stands."""
+        with (thread := self._thread).turn:
+            thread.client.acknowledge(record)
+
+    def release(self, record: ShareRecord[Any, Any]) -> None:
+        """Give the record back. The group delivers it again, until it has reached `share.delivery.count.limit`."""
+        with (thread := self._thread).turn:
+            thread.client.release(record)
+
+    def reject(self, record: ShareRecord[Any, Any]) -> None:
+        """The record cannot be processed. The group drops it, or copies it to its dead-letter topic."""
+        with (thread := self._thread).turn:
+            thread.client.reject(record)
+
+    def commit(self) -> None:
+        """Wait until the brokers have stored all outcomes so far. Raises AcknowledgementFailed."""
+        self._thread.call(AsyncShareConsumer.commit)
+
+    @property
+    def assignment(self) -> set[Place]:
+        """The partitions that this member takes records from. Other members may have the same ones."""
+        return self._thread.look(lambda client: client.assignment)
+
+    def traced(self, records: ShareRecord[Any, Any] | Sequence[ShareRecord[Any, Any]]) -> AbstractContextManager[None]:
+        """`with queue.traced(record):` continues the producer's trace in the block. `run` does that for you."""
+        return self._thread.client.traced(records)
+
+    def statistics(self) -> ShareConsumerStatistics:
+        """A snapshot of this consumer's counters."""
+        return self._thread.look(AsyncShareConsumer.statistics)
+
+
+def _settle(thread: ClientThread[_Client], records: _Records, kind: int) -> None:
+    with thread.turn:
+        thread.client._taking.settle(records, kind)
+
+
+def _take(thread: ClientThread[_Client], ask: Callable[[_Client], Awaitable[_Records]]) -> _Records:
+    """Get a list of records. If the caller is interrupted too late to cancel that, they go back into the buffer."""
+    taken: _Records = []
+
+    async def take(client: _Client) -> None:
+        taken.extend(await ask(client))
+
+    try:
+        thread.call(take)
+    except BaseException:
+        if taken:
+            with thread.turn:
+                thread.client._taking.put_back(taken)
+        raise
+    return taken
+
+
+class _Loop:
+    """One `for`. When it is dropped, it releases the records that its body has not finished."""
+
+    def __init__(self, queue: ShareConsumer[Any, Any]) -> None:
+        self._records: _Records = []
+        self._queue: Final = queue
+        self._thread: Final = queue._thread
+        self._taking: Final = self._thread.client._taking
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __del__(self) -> None:
+        if self._records and self._thread.is_here:
+            self._taking.abandon(self._records)
+
+
+class _RecordLoop(_Loop):
+    def __next__(self) -> ShareRecord[Any, Any]:
+        records = self._records
+        thread = self._thread if self._thread.is_here else self._queue._thread
+        with thread.turn:
+            record = self._taking.step(records.pop() if records else None)
+        if record is not None:
+            records.append(record)
+        else:
+            records += _take(thread, lambda client: client._take(1, 0.0))
+            if not records:
+                raise StopIteration
+        return records[0]
+
+
+class _BatchLoop(_Loop):
+    def __init__(self, queue: ShareConsumer[Any, Any], most: int, wait: float) -> None:
+        super().__init__(queue)
+        self._ask: Final[Callable[[_Client], Awaitable[_Records]]] = lambda client: client._take(most, wait)
+
+    def __next__(self) -> _Records:
+        thread = self._queue._thread
+        _settle(thread, self._records, ACCEPT)
+        self._records = _take(thread, self._ask)
+        if not self._records:
+            raise StopIteration
+        return list(self._records)

@@ -1,0 +1,121 @@
+"""The records that a broker has locked for this consumer, and how they are read from its answer. A core."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field, fields
+from math import inf
+from typing import Final
+
+from barnabas.client.errors import ClientError
+from barnabas.client.positions import ConsumerRecord, K, Place, V
+from barnabas.protocol.records.batch import CorruptRecords, RecordBatch
+
+GAP: Final = 0
+ACCEPT: Final = 1
+RELEASE: Final = 2
+REJECT: Final = 3
+RENEW: Final = 4
+
+Key = tuple[bytes, int]
+"""A topic's id and a partition of it."""
+
+
+class Lease:
+    """A range of offsets that one answer has acquired. Their locks began together, and are renewed together."""
+
+    __slots__ = (
+        "acquired_at",
+        "broker",
+        "delivery_count",
+        "expires_at",
+        "first",
+        "key",
+        "last",
+        "lost",
+        "open",
+        "owner",
+        "place",
+        "renew_at",
+        "taken_at",
+    )
+
+    def __init__(
+        self, owner: object, broker: int, key: Key, place: Place, offsets: range, delivery_count: int, now: float
+    ) -> None:
+        self.owner: Final = owner
+        self.broker: Final = broker
+        self.key: Final = key
+        self.place: Final = place
+        self.first: Final = offsets.start
+        self.last: Final = offsets.stop - 1
+        self.delivery_count: Final = delivery_count
+        self.open: Final[set[int]] = set()
+        """The offsets of the records that have no outcome yet."""
+        self.acquired_at: Final = now
+        self.taken_at = now
+        """When the user last took one of the records."""
+        self.expires_at = -inf
+        self.renew_at = inf
+        self.lost: ClientError | None = None
+        """Why the broker may have given the records to somebody else."""
+
+    def locked(self, asked_at: float, duration: float) -> None:
+        """A request has locked the records. Counting from the request errs on the safe side."""
+        self.expires_at, self.renew_at = asked_at + duration, asked_at + duration / 3
+
+
+class _Leased(ConsumerRecord[K, V]):
+    """The lease is no field, so that `asdict`, `replace` and pickling leave it out."""
+
+    __slots__ = ("_is_decoded", "_lease")
+    _lease: Lease
+    _is_decoded: bool
+
+
+@dataclass(slots=True)
+class ShareRecord(_Leased[K, V]):
+    """A record from a share group. It has the fields of a ConsumerRecord, and its `delivery_count`."""
+
+    delivery_count: int = field(default=1)
+    """How often the group has delivered this record, including this time."""
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return ShareRecord, tuple(getattr(self, each.name) for each in fields(self))
+
+
+def read_leased(batch: RecordBatch, leases: list[Lease], *, check_crc: bool) -> Iterator[ShareRecord]:
+    """The batch's records that belong to these leases, which are in order. Raises CorruptRecords."""
+    leases = [lease for lease in leases if lease.first <= batch.last_offset and lease.last >= batch.base_offset]
+    if not leases or batch.is_control:
+        return
+    if check_crc and not batch.verify_crc():
+        raise CorruptRecords("its checksum is wrong")
+    remaining = iter(leases)
+    lease = next(remaining)
+    topic, partition = lease.place
+    kind: Final = "LogAppendTime" if batch.log_append_time else "CreateTime"
+    for columns in batch.columns():
+        for offset, timestamp, key, value, headers in zip(*columns, strict=True):
+            while offset > lease.last:
+                if (following := next(remaining, None)) is None:
+                    return
+                lease = following
+            if offset >= lease.first:
+                record = ShareRecord(
+                    topic, partition, offset, timestamp, key, value, headers, kind, lease.delivery_count
+                )
+                record._lease, record._is_decoded = lease, False
+                lease.open.add(offset)
+                yield record
+
+
+def without_records(lease: Lease) -> Iterator[tuple[int, int]]:
+    """The first and last offset of each range in a new lease that has no record: markers, and compaction's gaps."""
+    if len(lease.open) > lease.last - lease.first:
+        return
+    expected = lease.first
+    for offset in [*sorted(lease.open), lease.last + 1]:
+        if offset > expected:
+            yield expected, offset - 1
+        expected = offset + 1

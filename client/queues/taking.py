@@ -1,0 +1,275 @@
+"""Hands a share consumer's records to its user, in loops that acknowledge what their bodies finish.
+
+Python does not tell an iterator why its loop has ended. So a record counts as finished only when the same loop asks for
+the next one. A loop that ends in any other way is dropped, and its records are released.
+
+The methods that are not async wake no task directly. The blocking client calls them from other threads.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from functools import partial
+from math import inf
+from typing import Any, Final, Generic, Self
+
+import trio
+
+from barnabas.client.deserializer import Deserializer, UndecodableRecord, _convert_whole
+from barnabas.client.errors import ClientClosed
+from barnabas.client.positions import K, V
+from barnabas.client.queues.acquiring import Acquiring
+from barnabas.client.queues.leases import ACCEPT, RELEASE, ShareRecord
+from barnabas.client.queues.tasks import ShareTasks
+from barnabas.client.serializer import LookUpFirst
+
+_YIELD_AFTER: Final = 0.02
+"""Seconds after which a loop whose body never awaits lets the consumer's tasks run."""
+NOT_OPEN: Final = "the share consumer is not open: use it inside its `async with` block"
+
+
+def _converter(deserializer: Deserializer[Any, Any]) -> Callable[[ShareRecord[Any, Any]], object] | None:
+    of_key, of_value = deserializer._of_key, deserializer._of_value
+    return None if of_key is None and of_value is None else partial(_convert_whole, of_key, of_value)
+
+
+class Taking(Generic[K, V]):
+    """See the module's text. Many tasks may take records at the same time."""
+
+    def __init__(
+        self,
+        acquiring: Acquiring,
+        deserializer: Deserializer[K, V],
+        make_tasks: Callable[[Callable[[], None]], ShareTasks],
+    ) -> None:
+        self._acquiring: Final = acquiring
+        self._held: Final = acquiring.held
+        self._convert: Final = _converter(deserializer)
+        self.tasks: Final = make_tasks(self._arrived)
+        self._waiters: Final = trio.lowlevel.ParkingLot()
+        self._looking_up: Final = trio.StrictFIFOLock()
+        self._undecodable: list[ShareRecord[Any, Any]] = []
+        """Records that the user has only in an error. They are released when somebody asks for more."""
+        self._yield_at = -inf
+        self._clock: Callable[[], float] = lambda: 0.0
+        self._token: trio.lowlevel.TrioToken | None = None
+        self.is_open = False
+
+    def open(self) -> None:
+        """Called in the consumer's event loop."""
+        self._clock = trio.lowlevel.current_clock().current_time
+        self._token = trio.lowlevel.current_trio_token()
+        self.is_open = True
+
+    def close(self) -> None:
+        """Return no more records."""
+        self.is_open, self._yield_at = False, -inf
+        self._waiters.unpark_all()
+
+    def stop(self) -> None:
+        """End all loops when they next ask for a record."""
+        self._acquiring.is_stopped, self._yield_at = True, -inf
+        self._soon(self._waiters.unpark_all)
+
+    def put_back(self, records: list[ShareRecord[Any, Any]]) -> None:
+        """The caller of `take` was interrupted, and has not seen these records."""
+        self._held.put_back(records)
+        self._soon(self._arrived)
+
+    def put_back_undecodable(self) -> None:
+        """The same for a caller that has not seen its UndecodableRecord."""
+        undecodable, self._undecodable = self._undecodable, []
+        self.put_back([record for record in undecodable if record.offset in record._lease.open])
+
+    def settle(self, records: Sequence[ShareRecord[Any, Any]], kind: int) -> None:
+        """Give this outcome to those of the records that have none."""
+        now, settle, is_news = self._clock(), self._held.settle, False
+        for record in records:
+            is_news |= settle(record, kind, now)
+        if is_news:
+            self._soon(self.tasks.wake)
+
+    def abandon(self, records: Sequence[ShareRecord[Any, Any]]) -> None:
+        """Release the records of a loop that has ended. The garbage collector may call this anywhere."""
+        if self._token is not None and self.is_open:
+            with suppress(trio.RunFinishedError):
+                self._token.run_sync_soon(self.settle, records, RELEASE)
+
+    def step(self, finished: ShareRecord[K, V] | None) -> ShareRecord[K, V] | None:
+        """Acknowledge a record, and return the next one if that needs no waiting. This is the path of most records."""
+        now, held = self._clock(), self._held
+        if finished is not None and held.settle(finished, ACCEPT, now):
+            self._soon(self.tasks.wake)
+        if now >= self._yield_at:
+            return None
+        record = held.take(now)
+        if record is not None and self._convert is not None and not record._is_decoded:
+            try:
+                self._convert(record)
+                record._is_decoded = True
+            except BaseException as error:
+                held.put_back([record])
+                if isinstance(error, LookUpFirst | UndecodableRecord):
+                    return None  # `take` deals with both
+                raise
+        return record
+
+    async def take(self, most: int, wait: float = 0.0, until: float = inf) -> list[ShareRecord[K, V]]:
+        """At most this many records, within `wait` seconds after the first one. Empty if none has arrived by `until`
+        (trio's clock), and after `stop`. A caller that is cancelled loses none.
+        """
+        if self._undecodable:
+            undecodable, self._undecodable = self._undecodable, []
+            self.settle(undecodable, RELEASE)
+        await trio.lowlevel.checkpoint()
+        records = await self._gather(most, wait, until)
+        if self._convert is not None:
+            records = await self._decoded(records)
+        if self.is_open and not self._acquiring.is_stopped:
+            self._yield_at = trio.current_time() + _YIELD_AFTER
+        return records
+
+    async def _gather(self, most: int, wait: float, until: float) -> list[ShareRecord[Any, Any]]:
+        records: list[ShareRecord[Any, Any]] = []
+        try:
+            while True:
+                now, had_none = trio.current_time(), not records
+                if had_none or not self.is_open:
+                    self._check()
+                if self._acquiring.is_stopped:
+                    return records
+                while len(records) < most and (record := self._held.take(now)) is not None:
+                    records.append(record)
+                if records and had_none:
+                    until = now + wait
+                if len(records) == most or now >= until:
+                    return records
+                await self._wait(most - len(records), until)
+        except BaseException:
+            self._held.put_back(records)
+            raise
+        finally:
+            self._arrived()
+
+    async def _wait(self, demand: int, until: float) -> None:
+        self._acquiring.demand += demand
+        self.tasks.wake()
+        try:
+            with trio.move_on_at(until):
+                await self._waiters.park()
+        finally:
+            self._acquiring.demand -= demand
+
+    async def _decoded(self, records: list[ShareRecord[Any, Any]]) -> list[ShareRecord[K, V]]:
+        """The records before the first one that fails. If there are none, this raises its error."""
+        done = 0
+        try:
+            for record in records:
+                if not record._is_decoded:
+                    await self._decode(record)
+                done += 1
+        except UndecodableRecord:
+            if not done:
+                self._undecodable.append(records.pop(0))
+                raise
+        except BaseException:
+            done = 0
+            raise
+        finally:
+            self.put_back(records[done:])
+        return records[:done]
+
+    async def _decode(self, record: ShareRecord[Any, Any]) -> None:
+        assert self._convert is not None
+        with suppress(LookUpFirst):
+            self._convert(record)
+            record._is_decoded = True
+            return
+        async with self._looking_up:  # a deserializer keeps the result of only one lookup
+            while not record._is_decoded:
+                try:
+                    self._convert(record)
+                    record._is_decoded = True
+                except LookUpFirst as first:
+                    await first.look_up()
+
+    def _check(self) -> None:
+        if not self.is_open:
+            raise ClientClosed(NOT_OPEN)
+        if self.tasks.failure is not None:
+            raise self.tasks.failure.again()
+        error, self._acquiring.error = self._acquiring.error, None
+        if error is not None:
+            raise error
+
+    def _arrived(self) -> None:
+        """Wake one task. Each task that stops waiting wakes the next, for as long as there is something to get."""
+        if self._held.buffer or self._acquiring.error is not None or self.tasks.failure is not None:
+            self._waiters.unpark()
+
+    def _soon(self, wake: Callable[[], object]) -> None:
+        if trio.lowlevel.in_trio_run() and trio.lowlevel.current_trio_token() is self._token:
+            wake()
+        elif self._token is not None:
+            with suppress(trio.RunFinishedError):
+                self._token.run_sync_soon(wake)
+
+
+Take = Callable[[int, float], Awaitable[list[ShareRecord[K, V]]]]
+"""`Taking.take`, as the user's kind of event loop can await it."""
+
+
+class RecordLoop(Generic[K, V]):
+    """One `async for` over records."""
+
+    __slots__ = ("_record", "_take", "_taking")
+
+    def __init__(self, taking: Taking[K, V], take: Take[K, V]) -> None:
+        self._taking: Final = taking
+        self._take: Final = take
+        self._record: ShareRecord[K, V] | None = None
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> ShareRecord[K, V]:
+        """Acknowledge the last record, and return the next."""
+        finished, self._record = self._record, None
+        record = self._taking.step(finished)
+        if record is None:
+            records = await self._take(1, 0.0)
+            if not records:
+                raise StopAsyncIteration
+            record = records[0]
+        self._record = record
+        return record
+
+    def __del__(self) -> None:
+        if self._record is not None:
+            self._taking.abandon([self._record])
+
+
+class BatchLoop(Generic[K, V]):
+    """One `async for` over lists of records."""
+
+    def __init__(self, taking: Taking[K, V], take: Take[K, V], most: int, wait: float) -> None:
+        self._taking: Final = taking
+        self._take: Final = partial(take, most, wait)
+        self._records: list[ShareRecord[K, V]] = []
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> list[ShareRecord[K, V]]:
+        """Acknowledge the last list, and return the next."""
+        finished, self._records = self._records, []
+        self._taking.settle(finished, ACCEPT)
+        self._records = await self._take()
+        if not self._records:
+            raise StopAsyncIteration
+        return list(self._records)
+
+    def __del__(self) -> None:
+        if self._records:
+            self._taking.abandon(self._records)
