@@ -23,7 +23,7 @@ from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlte
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest
 from barnabas.protocol.messages.metadata import MetadataRequest
 from barnabas.protocol.messages.produce import ProduceResponse
-from barnabas.protocol.messages.share_fetch import ShareFetchRequest
+from barnabas.protocol.messages.vote import VoteRequest
 from barnabas.server.environment import Environment
 from barnabas.server.failure import NodeFailure
 from barnabas.server.settings.settings import Settings
@@ -404,7 +404,7 @@ async def test_an_unknown_api_closes_the_connection(tmp_path: Path) -> None:
 
         def answer() -> bytes | None:
             with Wire(listener.partition("://")[2]) as wire:
-                wire.send_message(ShareFetchRequest(), 1)
+                wire.send_message(VoteRequest(), 1)
                 return wire.receive()
 
         assert await trio.to_thread.run_sync(answer) is None

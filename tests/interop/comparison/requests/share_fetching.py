@@ -38,9 +38,13 @@ class Queue:
         key = ShareKey(self.group, self.topic.id, 0)
 
         def done():
-            found = self.talk.quietly(FindCoordinatorRequest(key_type=2, coordinator_keys=[str(key)]), 6).coordinators[0]
+            found = self.talk.quietly(FindCoordinatorRequest(key_type=2, coordinator_keys=[str(key)]), 6).coordinators[
+                0
+            ]
             request = wire.request_for([Initialize(key, state_epoch, start)])
-            return not (found.error_code or self.talk.quietly(request, 0, found.node_id).results[0].partitions[0].error_code)
+            return not (
+                found.error_code or self.talk.quietly(request, 0, found.node_id).results[0].partitions[0].error_code
+            )
 
         self.talk.wait_until(done)
 
@@ -60,7 +64,9 @@ class Member:
         request, answer = self._ask(share_fetch, acknowledgements, **rest)
         for topic in answer.responses:
             topic.partitions = [
-                each for each in topic.partitions if each.error_code or each.records or each.acknowledge_error_code or acknowledgements
+                each
+                for each in topic.partitions
+                if each.error_code or each.records or each.acknowledge_error_code or acknowledgements
             ]
         answer.responses = [topic for topic in answer.responses if topic.partitions]
         for each in parts(answer):
