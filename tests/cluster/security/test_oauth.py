@@ -15,7 +15,7 @@ import pytest
 import trio
 import trio.lowlevel
 
-from barnabas.client import Consumer, Producer
+from barnabas.client import Consumer, Producer, aio
 from barnabas.client.authentication.token_endpoint import ALLOWED
 from barnabas.client.blocking import clients
 from barnabas.client.errors import AuthenticationFailed, ClientError, ConfigurationError
@@ -72,6 +72,19 @@ def test_our_clients(bootstrap: str, issuer: Issuer) -> None:
 
     for token in (issuer.token, later):
         assert send(bootstrap, with_token(token)) >= 0
+
+
+def test_our_asyncio_client(bootstrap: str, issuer: Issuer) -> None:
+    async def later() -> str:
+        await asyncio.sleep(0.001)
+        return issuer.token()
+
+    async def run(token: Callable[[], Any]) -> int:
+        async with aio.Producer(bootstrap, request_timeout=10, **with_token(token)) as producer:
+            return (await producer.send("t", b"1")).offset
+
+    for token in (issuer.token, later, lambda: later()):
+        assert asyncio.run(run(token)) >= 0
 
 
 def test_a_function_that_fails(bootstrap: str) -> None:

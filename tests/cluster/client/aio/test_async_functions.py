@@ -1,4 +1,4 @@
-"""Serializers, token functions and a schema registry, with each kind of client."""
+"""Async serializers, and those that ask a schema registry."""
 
 from dataclasses import dataclass
 

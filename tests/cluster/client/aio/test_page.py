@@ -62,13 +62,13 @@ def test_the_service_commits_and_leaves_on_sigterm(tmp_path, loop):
             for number, order in enumerate([b"tea", b"milk", b"jam"]):
                 assert http.post("/orders", content=order).json() == {"partition": 0, "offset": number}
                 assert [record.value for record in invoices.read(max_wait=PATIENCE)] == [order.upper()]
-            for _ in range(2):  # gives its producer time to read the answer for the last invoice
-                assert http.get("/docs").is_success
+            assert http.post("/orders", content=b"late").is_success  # its answer comes after that for the third invoice
             server.send_signal(signal.SIGTERM)
             log = server.communicate(timeout=PATIENCE)[1]
         assert "Application shutdown complete" in log
         assert [line for line in log.splitlines() if not line.startswith("INFO:")] == []
-        assert admin.group_offsets("billing")["orders", 0].offset == 3
+        written = invoices.offsets({("invoices", 0): "latest"})["invoices", 0]
+        assert 3 <= admin.group_offsets("billing")["orders", 0].offset <= written
         assert admin.describe_groups("billing")["billing"].state == "Empty"
 
 
