@@ -59,10 +59,14 @@ class Sender:
         """Run until cancelled. Requests run as tasks of `nursery`."""
         try:
             while True:
-                self._work, self.woken = trio.Event(), False
-                self._send_what_is_due(nursery)
-                with trio.move_on_at(self._batcher.next_deadline()):
-                    await self._work.wait()
+                # A scope for each wait would cost much. A deadline that has become too early does no harm.
+                with trio.CancelScope() as alarm:
+                    while True:
+                        self._work, self.woken = trio.Event(), False
+                        self._send_what_is_due(nursery)
+                        if (deadline := self._batcher.next_deadline()) < alarm.deadline:
+                            alarm.deadline = deadline
+                        await self._work.wait()
         finally:
             # However this task ended, no caller may be left waiting for it.
             self.fail_all("the producer stopped before the record was acknowledged")
@@ -202,7 +206,8 @@ class Sender:
                     self._finish([batch])
                 case Verdict.RETRY_ELSEWHERE:
                     self._cluster.view.forget_leader(batch.topic, batch.partition)
-        self.wake()
+        if self.ended or self._batcher.needs_producer_id:
+            self.wake()
 
     def _refused(self, batches: Iterable[Batch], error: ClientError) -> None:
         """The broker was not asked, because the request cannot be made or the login failed."""
