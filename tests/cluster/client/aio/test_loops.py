@@ -52,6 +52,13 @@ def test_many_clients_in_one_loop_after_the_other(bootstrap, waiting, run):
     run(main())
 
 
+@pytest.mark.skipif(os.name == "nt", reason="trio has no descriptor there")
+def test_this_trio_needs_no_thread_to_wait(bootstrap, caplog):
+    caplog.set_level("DEBUG", "barnabas.client")
+    assert asyncio.run(round_trip(bootstrap)) == b"there and back"
+    assert "in a thread" not in caplog.text
+
+
 def test_loops_in_several_threads(bootstrap, waiting):
     with ThreadPoolExecutor(3) as threads:
         assert list(threads.map(asyncio.run, [round_trip(bootstrap) for _ in range(3)])) == [b"there and back"] * 3
