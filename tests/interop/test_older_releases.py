@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.support.client import asyncio_page
 from tests.support.client.guide import EXAMPLES, GIVEN, run_example
 from tests.support.client.kinds import KINDS
 from tests.support.kafka import apache_kafka
@@ -29,3 +30,9 @@ def bootstrap(request: pytest.FixtureRequest) -> Iterator[str]:
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_examples_work(bootstrap: str, kind: str, example: str) -> None:
     run_example(example, bootstrap, kind)
+
+
+def test_the_examples_for_asyncio_work(bootstrap: str, capsys: pytest.CaptureFixture[str]) -> None:
+    page = asyncio_page
+    page.run(bootstrap, page.FIRST, page.CALLBACKS, page.WITH_AIOKAFKA, page.MOVED)
+    assert capsys.readouterr().out.splitlines() == ["b'hello, Ada'", "the group has committed {}", "[3, 4]", "[3, 4]"]
