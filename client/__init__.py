@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from barnabas.client.columns import Columns as Columns
     from barnabas.client.consumer.consumer import Consumer as Consumer
     from barnabas.client.consumer.fetcher import ConsumerRecord as ConsumerRecord
+    from barnabas.client.dead_letters.policy import DeadLetters as DeadLetters
     from barnabas.client.deserializer import UndecodableRecord as UndecodableRecord
     from barnabas.client.errors import AssignorFailed as AssignorFailed
     from barnabas.client.errors import AuthenticationFailed as AuthenticationFailed
@@ -79,6 +80,7 @@ _HOMES: Final = {
     "Consumer": "consumer.consumer",
     "ConsumerRecord": "consumer.fetcher",
     "ConsumerStatistics": "statistics",
+    "DeadLetters": "dead_letters.policy",
     "GroupAssignment": "groups.membership_types",
     "GroupMembership": "groups.membership",
     "JoinedMember": "groups.membership_types",

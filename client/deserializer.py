@@ -16,12 +16,16 @@ T = TypeVar("T")
 
 
 class UndecodableRecord(UnreadableRecords):
-    """A deserializer failed. `record` is the record as it is in the log, and `__cause__` the deserializer's error."""
+    """A deserializer failed. `record` is the record as it is in the log, and `__cause__` the deserializer's error.
 
-    def __init__(self, record: ConsumerRecord, why: BaseException) -> None:
+    `is_key` says whether it was the key's deserializer.
+    """
+
+    def __init__(self, record: ConsumerRecord, why: BaseException, *, is_key: bool = False) -> None:
         place = f"{record.topic}-{record.partition}, offset {record.offset}"
         super().__init__(f"{place}: the deserializer failed: {why}")
         self.record = record
+        self.is_key = is_key
 
 
 class RecordDeserializer(ABC, Generic[T]):
@@ -63,8 +67,11 @@ class Deserializer(Generic[K, V]):
     """A deserializer for keys and one for values. Without one, keys or values stay as they are."""
 
     def __init__(self, of_key: AnyDeserializer[K] | None, of_value: AnyDeserializer[V] | None) -> None:
-        self._of_key: Final = _Awaited(of_key) if is_async(of_key) else of_key
-        self._of_value: Final = _Awaited(of_value) if is_async(of_value) else of_value
+        self.given: Final = (of_key, of_value)
+        self.last_bytes: tuple[bytes | None, bytes | None] | None = None
+        """The key and value of the record that was converted last, for its dead letter."""
+        self._of_key: Final[Any] = _Awaited(of_key) if is_async(of_key) else of_key
+        self._of_value: Final[Any] = _Awaited(of_value) if is_async(of_value) else of_value
 
     @property
     def functions(self) -> tuple[Any, Any] | None:
@@ -72,40 +79,52 @@ class Deserializer(Generic[K, V]):
         both = (self._of_key, self._of_value)
         return None if any(isinstance(each, RecordDeserializer) for each in both) else both
 
+    def converter(self) -> Callable[[ConsumerRecord[Any, Any]], ConsumerRecord[K, V]] | None:
+        """A function that converts one record in place, or None if there is nothing to convert.
+
+        It raises UndecodableRecord and LookUpFirst, and then leaves the record as it is.
+        """
+        if self._of_key is None and self._of_value is None:
+            return None
+        return self._convert_whole if self.functions is None else self._convert
+
     def apply(self, batch: Iterator[ConsumerRecord], cursor: Cursor) -> Iterator[ConsumerRecord[K, V]]:
         """The records, each converted when it is taken. UndecodableRecord if a deserializer fails.
 
         The cursor moves with the batch.
         """
-        of_key, of_value = self._of_key, self._of_value
-        if of_key is None and of_value is None:
+        convert = self.converter()
+        if convert is None:
             return cast("Iterator[ConsumerRecord[K, V]]", batch)
-        if isinstance(of_key, RecordDeserializer) or isinstance(of_value, RecordDeserializer):
-            return Interruptible(batch, cursor, partial(_convert_whole, of_key, of_value))
-        return map(partial(_convert, of_key, of_value), batch)
+        return Interruptible(batch, cursor, convert) if self.functions is None else map(convert, batch)
 
+    def _convert(self, record: ConsumerRecord[Any, Any]) -> ConsumerRecord[Any, Any]:
+        key, value = self.last_bytes = record.key, record.value
+        is_key = True
+        try:
+            if self._of_key is not None:
+                key = self._of_key(key)
+            is_key = False
+            if self._of_value is not None:
+                record.value = self._of_value(value)
+        except Exception as error:
+            raise UndecodableRecord(record, error, is_key=is_key) from error
+        record.key = key
+        return record
 
-def _convert(of_key: Any, of_value: Any, record: ConsumerRecord[Any, Any]) -> ConsumerRecord[Any, Any]:
-    try:
-        key = record.key if of_key is None else of_key(record.key)
-        if of_value is not None:
-            record.value = of_value(record.value)
-    except Exception as error:
-        raise UndecodableRecord(record, error) from error
-    record.key = key
-    return record
-
-
-def _convert_whole(of_key: Any, of_value: Any, record: ConsumerRecord[Any, Any]) -> ConsumerRecord[Any, Any]:
-    try:
-        key = _decode(of_key, record.key, record, is_key=True)
-        record.value = _decode(of_value, record.value, record, is_key=False)
-    except LookUpFirst:
-        raise
-    except Exception as error:
-        raise UndecodableRecord(record, error) from error
-    record.key = key
-    return record
+    def _convert_whole(self, record: ConsumerRecord[Any, Any]) -> ConsumerRecord[Any, Any]:
+        key, value = self.last_bytes = record.key, record.value
+        is_key = True
+        try:
+            key = _decode(self._of_key, key, record, is_key=True)
+            is_key = False
+            record.value = _decode(self._of_value, value, record, is_key=False)
+        except LookUpFirst:
+            raise
+        except Exception as error:
+            raise UndecodableRecord(record, error, is_key=is_key) from error
+        record.key = key
+        return record
 
 
 def _decode(deserializer: Any, data: bytes | None, record: ConsumerRecord, *, is_key: bool) -> Any:

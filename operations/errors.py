@@ -39,6 +39,14 @@ class TooFewBrokers(OperationError):
         self.replicas, self.brokers = replicas, brokers
 
 
+class NoWayBack(OperationError):
+    """`count` dead letters do not say which topic they came from, so none was replayed."""
+
+    def __init__(self, count: int) -> None:
+        super().__init__(f"some dead letters do not say where they came from ({count})")
+        self.count = count
+
+
 class NothingCommitted(OperationError):
     """No topics were named, and the group has no offsets that say which topics it reads."""
 

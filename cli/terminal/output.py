@@ -28,7 +28,7 @@ def show_table(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None
 
     If the terminal is too narrow, cells wrap between words. If that is not enough, each row becomes a block of lines.
     """
-    cells = [["" if cell is None else _on_one_line(str(cell)) for cell in row] for row in rows]
+    cells = [["" if cell is None else on_one_line(str(cell)) for cell in row] for row in rows]
     room = width_of(sys.stdout)
     fitted = column_widths([columns, *cells], room)
     if fitted is None:
@@ -48,7 +48,7 @@ def _rule() -> str:
     return "─" if encoding.lower().startswith("utf") else "-"
 
 
-def _on_one_line(text: str) -> str:
+def on_one_line(text: str) -> str:
     """Escape control characters as Python does, because they would break a table."""
     return text if text.isprintable() else "".join(c if c.isprintable() else ascii(c)[1:-1] for c in text)
 

@@ -48,7 +48,7 @@ class Producer(AsyncioClient, producer.Producer[producer.K, producer.V], in_call
     _take_back: ClassVar = {"begin_transaction": _abort_unheard}
 
 
-class Consumer(AsyncioClient, TrioConsumer[K, V]):
+class Consumer(AsyncioClient, TrioConsumer[K, V], in_callers_task=("handle", "_handle_one")):
     """`barnabas.client.Consumer` for asyncio."""
 
     async def __anext__(self) -> ConsumerRecord[K, V]:

@@ -81,6 +81,8 @@ _BY_TYPE: Final[Mapping[str, Rule]] = {
     "Literal['read_uncommitted', 'read_committed']": text,
     "Topics": nouns.subscription,
     "RebalanceCallback": function,
+    "Callable[[ConsumerRecord[K, V]], object]": function,
+    "DeadLetters | str": anything,
     "AnyPartitioner": _name_or_function,
     "Traceable": _traceable,
     "Iterable[str | Assignor]": nouns.strategy,
@@ -101,7 +103,7 @@ _BY_TYPE: Final[Mapping[str, Rule]] = {
     "Mapping[Place, int | OffsetAndMetadata]": nouns.offsets_to_commit,
     "Mapping[Place, str]": by_place(text, '"/data/2"'),
     "Mapping[Place, Sequence[int] | None]": by_place(optional(nouns.broker_ids), "[1, 2]"),
-    "Consumer[Any, Any]": having("with_epochs", "a Consumer"),
+    "OffsetSource": having("with_epochs", "a Consumer"),
     "Generation": having("epoch", "the second item of a consumer's group_metadata"),
     # Administration
     "Iterable[NewTopic]": nouns.new_topics,

@@ -52,6 +52,8 @@ if TYPE_CHECKING:
 
     from barnabas.client.blocking.settings import ConsumerSettings, ProducerSettings, ReadK, ReadV, WriteK, WriteV
     from barnabas.client.cluster import Bootstrap
+    from barnabas.client.dead_letters.policy import DeadLetters
+    from barnabas.client.producer.offset_source import OffsetSource
 else:
     ReadK, ReadV, WriteK, WriteV = (TypeVar(name) for name in ("ReadK", "ReadV", "WriteK", "WriteV"))
 
@@ -329,7 +331,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         self._thread.call(abort)
 
     def send_offsets(
-        self, consumer: Consumer[Any, Any], offsets: Mapping[Place, int | OffsetAndMetadata] | None = None
+        self, consumer: OffsetSource, offsets: Mapping[Place, int | OffsetAndMetadata] | None = None
     ) -> None:
         """Commit the consumer's offsets in the open transaction, by default those of all records that it has read."""
         if not isinstance(consumer, Consumer):
@@ -400,6 +402,14 @@ class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
     def group_metadata(self) -> tuple[str, Generation]:
         """The group and this consumer's identity in it, which a transaction needs to commit offsets."""
         return self._thread.look(lambda consumer: consumer.group_metadata)
+
+    def handle(
+        self, handler: Callable[[ConsumerRecord[ReadK, ReadV]], object], dead_letters: DeadLetters | str
+    ) -> None:
+        """Call `handler` in this thread with each record, as `barnabas.client.Consumer.handle` does."""
+        from barnabas.client.blocking.handled import handle_records  # noqa: PLC0415 - saves 20 ms at start
+
+        handle_records(self._thread, self, handler, dead_letters)
 
     def __iter__(self) -> Self:
         return self

@@ -19,9 +19,8 @@ from barnabas.client.consumer.committing import Committing
 from barnabas.client.consumer.current_batch import BatchInHand
 from barnabas.client.consumer.fetch_task import FetchConfig, FetchTask
 from barnabas.client.consumer.fetcher import Fetching, FetchingConfig, OffsetReset
+from barnabas.client.consumer.handled import Handled
 from barnabas.client.consumer.in_columns import InColumns
-from barnabas.client.consumer.iteration import Iteration
-from barnabas.client.consumer.observing import Observing
 from barnabas.client.consumer.positioning import Positioning
 from barnabas.client.consumer.subscribing import Subscribing, Topics
 from barnabas.client.deserializer import AnyDeserializer, Deserializer
@@ -43,9 +42,8 @@ class Consumer(
     Subscribing[K, V],
     Positioning[K, V],
     Committing[K, V],
-    Iteration[K, V],
+    Handled[K, V],
     InColumns[K, V],
-    Observing[K, V],
 ):
     """Reads the partitions that its group assigns, or those that you choose with `assign`. Open it with `async with`.
     Only one task at a time may iterate.
@@ -214,7 +212,7 @@ class Consumer(
         self._reading.close()
         try:
             if self._membership is not None:
-                await self._membership.close(with_record_in_hand=kind is None)
+                await self._membership.close(with_record_in_hand=kind is None and not self._reading.is_handling)
         finally:
             self._fetch_task.end_sessions()
             ended = await self._stack.__aexit__(kind, error, tb)

@@ -38,11 +38,13 @@ class BatchInHand(Generic[K, V]):
         """The rest of the current batch."""
         self.handed_out: Final = HandedOut()
         self.is_open = False
+        self.is_handling = False
+        """Whether `handle` runs. Its record in hand is not finished, even if the consumer closes without an error."""
         self.by_hand = False
         """Whether the user has assigned the partitions. Only then can the iteration reach an end."""
         self.subscribed = False
         self._fetching: Final = fetching
-        self._deserializer: Final = deserializer
+        self.deserializer: Final = deserializer
         functions = deserializer.functions
         self._column_reader: Final = (
             None if functions is None else ColumnReader(*functions, check_crcs=fetching.checks_crcs)
@@ -145,6 +147,23 @@ class BatchInHand(Generic[K, V]):
         self._hand_out(records, None if most == inf else most)
         return columns_of(self._cursor, records)
 
+    async def wait_with_record(self, seconds: float) -> bool:
+        """Pause with the record in hand, while the user counts as present. False as soon as the record must go."""
+        self._visits += 1
+        self._came_back()
+        self._waiting = True
+        try:
+            with trio.move_on_after(seconds):
+                while self._may_keep_record():
+                    self._arrived = trio.Event()
+                    await self._arrived.wait()
+        finally:
+            self._waiting = False
+        return self._may_keep_record()
+
+    def _may_keep_record(self) -> bool:
+        return self.is_open and self._position is not None and self._is_still_read(self._position)
+
     def _is_worth_waiting(self, most: int) -> bool:
         fetching = self._fetching
         done = not self.is_open or self._leaving or fetching.is_full or (self.by_hand and fetching.finished)
@@ -158,6 +177,7 @@ class BatchInHand(Generic[K, V]):
             records.extend(self.batch if most is None else islice(self.batch, most - len(records)))
         except ClientError as error:
             if not records:
+                self._handed = {}  # the last list is finished, and the rest of this batch is still to come
                 raise
             self._failure_to_come = error
             if isinstance(error, UndecodableRecord):
@@ -237,7 +257,7 @@ class BatchInHand(Generic[K, V]):
             self._cursor, self._left = self._position.cursor, self._fetching.last_count
             self._begun_at = self._cursor.offset
             self.handed_out.add(self._position.place)
-            self.batch = self._deserializer.apply(batch, self._cursor)
+            self.batch = self.deserializer.apply(batch, self._cursor)
             return True
         if self.by_hand and self._fetching.finished:
             raise StopAsyncIteration
@@ -340,6 +360,7 @@ class BatchInHand(Generic[K, V]):
             self.handed_out.gone(places)
             return
         self._at_rest = trio.Event()
+        self._arrived.set()  # ends `wait_with_record`
         if self._put_aside is None:
             self._put_aside, self.batch = (position, self._cursor, self.batch, self._left), iter(())
         with trio.move_on_after(patience):

@@ -239,6 +239,11 @@ class Membership:
         return None if self._session is None else self._session.member
 
     @property
+    def group(self) -> str:
+        """The group's name."""
+        return self._config.group
+
+    @property
     def identity(self) -> tuple[str, Generation]:
         """The group, and the identity for commits. CommitFailed while this consumer is not a member."""
         self._check_member()

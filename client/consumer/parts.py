@@ -36,6 +36,13 @@ class ConsumerParts(Generic[K, V]):
         self._reading.drop(*place)
         self._fetch_task.wake()
 
+    def _read_again(self) -> None:
+        """Fetch the current batch again, from the last record that was taken from it."""
+        current = self._reading.current
+        if current is not None and self._fetching.reads(current):
+            offset = self._reading.consumed(with_record_in_hand=False)[current.place]
+            self._seek(current.place, offset)
+
     def _user_came_back(self) -> None:
         if self._membership is not None:
             self._membership.user_came_back()

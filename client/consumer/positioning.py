@@ -102,13 +102,6 @@ class Positioning(ConsumerParts[K, V]):
             raise ConfigurationError(f"{topic}-{partition} is not assigned")
         self._seek((topic, partition), offset)
 
-    def _read_again(self) -> None:
-        """Fetch the current batch again, from the last record that was taken from it."""
-        current = self._reading.current
-        if current is not None and self._fetching.reads(current):
-            offset = self._reading.consumed(with_record_in_hand=False)[current.place]
-            self._seek(current.place, offset)
-
     def pause(self, *places: Place | Iterable[Place]) -> None:
         """Stop returning records of these partitions until `resume`."""
         chosen = _flat(places)

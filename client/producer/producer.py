@@ -43,8 +43,8 @@ if TYPE_CHECKING:
 
     from typing_extensions import TypeVar
 
-    from barnabas.client.consumer.consumer import Consumer
     from barnabas.client.groups.member import Generation
+    from barnabas.client.producer.offset_source import OffsetSource
     from barnabas.client.producer.transactions import Transactions
     from barnabas.client.spans import Spans
     from barnabas.client.statistics import ProducerStatistics
@@ -458,7 +458,7 @@ class Producer(TrioClient, Generic[K, V]):
         await transactions.end_in_time(commit=False)
 
     async def send_offsets(
-        self, consumer: Consumer[Any, Any], offsets: Mapping[Place, int | OffsetAndMetadata] | None = None
+        self, consumer: OffsetSource, offsets: Mapping[Place, int | OffsetAndMetadata] | None = None
     ) -> None:
         """Commit the consumer's offsets in the open transaction, by default those of all records that it has read.
 

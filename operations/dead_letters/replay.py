@@ -1,0 +1,129 @@
+"""Sends dead letters back to the topics that they came from."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from barnabas.client.admin import Admin
+from barnabas.client.arguments.rules import instance_of, optional, text
+from barnabas.client.consumer import Consumer
+from barnabas.client.dead_letters.headers import Failure, own_headers
+from barnabas.client.errors import ClientError
+from barnabas.client.positions import ConsumerRecord, Place
+from barnabas.client.producer import Producer
+from barnabas.client.producer.receipts import Receipt
+from barnabas.operations.dead_letters.progress import Choice, Replayed, progress_group
+from barnabas.operations.dead_letters.survey import DeadLetterSurvey, chosen, next_records, reader, replayed_so_far
+from barnabas.operations.errors import NoWayBack, OperationError
+
+
+@dataclass(frozen=True, slots=True)
+class Replay:
+    """The result of a replay: how many records were `sent` to each topic.
+
+    A share group's dead letter may only point to its record. `gone` counts those whose record no longer exists.
+    """
+
+    sent: Mapping[str, int]
+    gone: int
+
+
+def replay_targets(survey: DeadLetterSurvey, to: str | None = None) -> dict[str, int]:
+    """How many records a replay of this survey sends to each topic. Raises OperationError if it cannot begin."""
+    survey, to = instance_of(DeadLetterSurvey)(survey, "survey"), optional(text)(to, "to")
+    targets = Counter[str]()
+    for each in survey.causes:
+        target = to or each.source
+        if target is None:
+            raise NoWayBack(sum(other.count for other in survey.causes if other.source is None))
+        if target == survey.topic:
+            raise OperationError(f"dead letters cannot be replayed into their own topic, {target}")
+        if to is None and target.startswith(("__", "_schemas")):
+            raise OperationError(f"dead letters say that they came from {target}, which is an internal topic")
+        targets[target] += each.count
+    return dict(sorted(targets.items()))
+
+
+async def replay_dead_letters(admin: Admin, survey: DeadLetterSurvey, *, to: str | None = None) -> Replay:
+    """Send the survey's dead letters to the partitions that they came from, or all to the topic `to`.
+
+    The records lose the headers of their failure. They are noted as replayed once they are acknowledged, so a replay
+    that was interrupted may send some of them twice. Nothing is sent if a topic is missing.
+    """
+    partitions: dict[str, int] = {}
+    targets = replay_targets(survey, to)
+    origins = {each.source for each in survey.causes if each.source is not None}
+    for name, described in (await admin.describe_topics(sorted({*targets, *origins}))).items():
+        if not isinstance(described, ClientError):
+            partitions[name] = len(described.partitions)
+        elif name in targets:
+            raise described
+    replayed, choice = await replayed_so_far(admin, survey.topic), Choice(survey.cause, survey.source)
+    async with (
+        reader(admin, progress_group(survey.topic)) as letters,
+        reader(admin) as sources,
+        Producer(admin.cluster, compression="gzip") as producer,
+    ):
+        sender = _Sender(producer, sources, partitions, to)
+        for number, span in survey.spans.items():
+            place, done = (survey.topic, number), replayed.get(number, Replayed())
+            skipped = Replayed() if survey.with_replayed else done
+            await letters.commit({place: done.to_commit()})  # without the permission, fail before anything is sent
+            await letters.assign({place: span.start}, stop_at_end=True)
+            while records := await next_records(letters, place, span):
+                await sender.send(chosen(records, choice, skipped))
+                await letters.commit({place: done.after(choice, records[-1].offset + 1).to_commit()})
+    return Replay(dict(sorted(sender.sent.items())), sender.gone)
+
+
+class _Sender:
+    def __init__(self, producer: Producer, sources: Consumer, partitions: Mapping[str, int], to: str | None) -> None:
+        self.sent: Final = Counter[str]()
+        self.gone = 0
+        self._producer: Final = producer
+        self._sources: Final = sources
+        self._partitions: Final = partitions
+        self._to: Final = to
+
+    async def send(self, letters: list[tuple[ConsumerRecord, Failure]]) -> None:
+        """Return when all are acknowledged."""
+        receipts: list[Receipt] = []
+        for letter, failure in letters:
+            topic = self._to or failure.topic
+            if topic is None or topic not in self._partitions:
+                raise OperationError(f"{letter.topic} is no longer the topic that was surveyed")
+            record = await self._record_of(letter, failure)
+            if record is None:
+                self.gone += 1
+                continue
+            origin = self._origin(failure)
+            partition = origin[1] if origin is not None and origin[0] == topic else None
+            headers = own_headers(record.headers)
+            receipts.append(
+                await self._producer.send_soon(
+                    topic, record.value, key=record.key, headers=headers, partition=partition
+                )
+            )
+        for receipt in receipts:
+            self.sent[(await receipt.wait()).topic] += 1
+
+    def _origin(self, failure: Failure) -> Place | None:
+        """The partition that the record came from, if it still exists."""
+        topic, number = failure.topic, failure.partition
+        return None if topic is None or number is None or number >= self._partitions.get(topic, 0) else (topic, number)
+
+    async def _record_of(self, letter: ConsumerRecord, failure: Failure) -> ConsumerRecord | None:
+        """A share group's dead letter lacks the record's headers, and often its key and value too."""
+        if not failure.is_of_share_group:
+            return letter
+        is_copy = letter.key is not None or letter.value is not None
+        if (place := self._origin(failure)) is not None and failure.offset is not None:
+            span = range(failure.offset, failure.offset + 1)
+            await self._sources.assign({place: span.start}, stop_at_end=True)
+            for record in await next_records(self._sources, place, span):
+                if record.offset in span and (not is_copy or (record.key, record.value) == (letter.key, letter.value)):
+                    return record
+        return letter if is_copy else None
