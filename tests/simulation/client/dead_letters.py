@@ -8,6 +8,7 @@
 
 from __future__ import annotations
 
+import logging
 import random
 import sys
 from collections import Counter
@@ -166,6 +167,7 @@ def run_dead_letter_seed(seed):
 
 
 if __name__ == "__main__":
+    logging.getLogger("barnabas.client").setLevel(logging.ERROR)
     first, count = map(int, sys.argv[1:])
     for number in range(first, first + count):
         print(f"dead letters, seed {number}", flush=True)
