@@ -15,7 +15,7 @@ from bench import turns
 from bench.clients.comparison import python_clients
 from bench.report.results import Figures, Results
 from bench.report.tables import CLIENT_TABLE, NODE_TABLE, memory_title
-from bench.scenarios import lifecycle
+from bench.scenarios import lifecycle, queues
 from bench.servers.cluster import NodeFailure
 from bench.servers.contenders import BARNABAS, LIMIT, PURE, Contender
 from bench.warmup import MOST_SECONDS
@@ -71,6 +71,9 @@ class Run:
             with self._step(CLIENT_TABLE):
                 ours = [each for each in real if each.name in (BARNABAS, PURE)]
                 self._add(CLIENT_TABLE, python_clients(ours))
+        if queues.QUEUE_TABLE in names:
+            with self._step(queues.QUEUE_TABLE):
+                self._add(queues.QUEUE_TABLE, queues.compare(compiled, min(loads)))
         for name, scenario in more.items():
             for contender in compiled:
                 if name in names and not (name in ONLY_BARNABAS and contender.name != BARNABAS):

@@ -182,7 +182,8 @@ def _next_part(share: SharePartition, spans: list[Span], offset: int) -> tuple[l
     start = share.log.start
     if offset < start:
         return [replace(span, end=min(span.end, start)) for span in spans if span.first < start], None
-    return spans, share.log.locate(offset, share.log.latest())
+    end = share.log.latest()
+    return spans, share.log.locate(offset, end) if offset < end else None
 
 
 def _raise_for(error_code: int, message: str | None) -> None:

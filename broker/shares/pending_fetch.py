@@ -52,6 +52,7 @@ class PendingShareFetch:
         self._reply: Final = reply
         self._queues: Final[dict[SharePartition, None]] = {}
         self._has_begun = False
+        self._is_due = False
         self._is_abandoned = False
         self._arrived = shares.replicas.clock()
         self.answers: Final[Answers] = {}
@@ -76,8 +77,15 @@ class PendingShareFetch:
 
     def look_again(self) -> None:
         """Something has changed in one of the partitions."""
+        self._is_due = False
         if not self.done:
             self._look(is_last=False)
+
+    def look_soon(self) -> None:
+        """See `share_partition.Waiter`."""
+        if not self._is_due:
+            self._is_due = True
+            self._shares.replicas.background.soon(self.look_again)
 
     def expire(self) -> None:
         """The wait has timed out: answer with whatever there is."""
@@ -93,7 +101,7 @@ class PendingShareFetch:
         session, shares = self._session, self._shares
         ready: dict[PartitionKey, SharePartition] = {}
         errors: dict[PartitionKey, WireError] = {}
-        waiting: list[SharePartition] = []
+        waiting: dict[SharePartition, int] = {}
         for key, wanted in session.partitions.items():
             try:
                 self._check_topic(key[0])
@@ -102,7 +110,7 @@ class PendingShareFetch:
                 errors[key] = error
                 is_last |= wanted.told != error.code
                 continue
-            waiting.append(share)
+            waiting[share] = wanted.turn
             if share.checks_done >= wanted.turn:
                 ready[key] = share
         allowed = None if self._quota is None else self._quota()
@@ -113,8 +121,8 @@ class PendingShareFetch:
             self._tell(ready, errors)
             self._answer(taken)
             return
-        for share in waiting:
-            share.waiters[self] = self._queues[share] = None
+        for share, turn in waiting.items():
+            share.waiters[self], self._queues[share] = turn, None
 
     def _has_enough(self, ready: dict[PartitionKey, SharePartition], most: int) -> bool:
         needed = min(self._body.min_bytes, most)

@@ -10,7 +10,7 @@ fetch makes a new one.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final, Protocol
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from barnabas.broker.coordinators.share_states import ShareStates
     from barnabas.broker.replicas.replica_manager import ReplicaManager
     from barnabas.broker.shares.acknowledgements import Acknowledgement
-    from barnabas.broker.shares.sessions import Member, Session
     from barnabas.broker.shares.statistics import ShareStatistics
     from barnabas.metadata.share_settings import ShareGroupSettings
     from barnabas.server.timers import Timer, TimerSource
@@ -64,6 +63,10 @@ class Waiter(Protocol):
 
     def look_again(self) -> None: ...
 
+    def look_soon(self) -> None:
+        """Look once after the current work, however many partitions ask for it."""
+        ...
+
 
 class SharePartition:
     """See the module's text."""
@@ -78,9 +81,10 @@ class SharePartition:
         self.ledger: Ledger | None = None
         self.error: WireError | None = None
         """Why it has closed."""
-        self.sessions: Final[dict[Session, None]] = {}
-        self.waiters: Final[dict[Waiter, None]] = {}
-        """In the order of their arrival."""
+        self.members: Final[dict[Hashable, None]] = {}
+        """Those whose sessions use it."""
+        self.waiters: Final[dict[Waiter, int]] = {}
+        """In the order of their arrival, each with its member's result of `join`."""
         self.checks_done = 0
         self._checks_begun = 0
         self._wants_check = False
@@ -108,21 +112,21 @@ class SharePartition:
 
     # Members
 
-    def join(self, session: Session) -> int:
+    def join(self, member: Hashable) -> int:
         """Returns the value that `checks_done` must reach before this member gets records."""
-        self.sessions[session] = None
+        self.members[member] = None
         self._wants_check = True
         self.wake()
         return self._checks_begun + 1
 
-    def leave(self, session: Session) -> None:
+    def leave(self, member: Hashable) -> None:
         """Release the member's records."""
-        del self.sessions[session]
+        del self.members[member]
         if self.ledger is not None:
-            self.ledger.release_all(session.member)
+            self.ledger.release_all(member)
         self.wake()
 
-    def acknowledge(self, member: Member, acknowledgements: Sequence[Acknowledgement], then: Then) -> None:
+    def acknowledge(self, member: Hashable, acknowledgements: Sequence[Acknowledgement], then: Then) -> None:
         """Calls `then` once the acknowledgements are durable or have failed. Raises WireError if they are refused."""
         if self.ledger is None:
             raise WireError(ErrorCode.INVALID_RECORD_STATE)
@@ -230,7 +234,7 @@ class SharePartition:
     def changed_now(self) -> None:
         """See `readers.Watcher`."""
         self.partition.readers.watch(self, from_follower=False)
-        self._soon(self._tell_all)
+        self._tell_all()
         self.wake()
 
     def wake(self) -> None:
@@ -254,8 +258,8 @@ class SharePartition:
                     break
 
     def _tell_all(self) -> None:
-        for waiter in list(self.waiters):
-            waiter.look_again()
+        for waiter in self.waiters:
+            waiter.look_soon()
 
     def _set_timer(self, ledger: Ledger) -> None:
         timer = self._timer
@@ -278,13 +282,13 @@ class SharePartition:
         ledger = self.ledger
         if self._is_calling or self.error is not None:
             return
-        if self._wants_check and self.sessions:
+        if self._wants_check and self.members:
             self._is_calling, self._wants_check = True, False
             self._checks_begun += 1
             self._host.states.read(self.key, self._leader_epoch, self._checked)
         elif ledger is not None and ledger.has_decisions:
             self._write(ledger)
-        elif not self.sessions and (ledger is None or not (ledger.locked or ledger.dead_letters())):
+        elif not self.members and (ledger is None or not (ledger.locked or ledger.dead_letters())):
             self.close(WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER))
 
     def _checked(self, state: ShareState | WireError) -> None:
@@ -341,10 +345,12 @@ class SharePartition:
         self._admit(self.ledger)
 
     def _admit(self, ledger: Ledger) -> None:
+        for waiter, turn in self.waiters.items():
+            if turn > self.checks_done:
+                waiter.look_soon()
         self.checks_done = self._checks_begun
         if ledger.has_decisions:
             self._write(ledger)
-        self._soon(self._tell_all)
         self.wake()
 
     def _write(self, ledger: Ledger) -> None:
@@ -363,7 +369,7 @@ class SharePartition:
                 if write.has_dead_letters:
                     self._host.send_dead_letters(self)
                 self._serve()
-                if ledger.has_decisions or self._wants_check or not self.sessions:
+                if ledger.has_decisions or self._wants_check or not self.members:
                     self.wake()
         else:
             ledger.roll_back(write)
@@ -415,7 +421,7 @@ class SharePartition:
         waiting, self._after_write = self._after_write, []
         for then in waiting:
             self._soon(partial(then, error))
-        self._soon(self._tell_all)
+        self._tell_all()
 
 
 def _for_members(error: WireError) -> WireError:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from barnabas.broker.partitions.partition import NO_EPOCH
 from barnabas.broker.partitions.purgatory import TimedPurgatory
@@ -99,12 +99,10 @@ class Shares:
             return
         del self.sessions[session.member]
         self._untie(session)
+        for share in session.used.values():
+            share.leave(session.member)
         if session.fetch is not None:
             session.fetch.abandon()
-        for share in session.used.values():
-            share.leave(session)
-        session.used.clear()
-        session.partitions.clear()
 
     # Share partitions
 
@@ -117,7 +115,7 @@ class Shares:
                 raise WireError(share.error.code, share.error.message)
         if wanted.share is None:
             share = wanted.share = session.used[key] = self.find(session.member, key) or self._make(session.member, key)
-            wanted.turn = share.join(session)
+            wanted.turn = share.join(session.member)
         assert share is not None
         if share.partition.is_doubtful:
             raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -138,8 +136,8 @@ class Shares:
     def forget(self, share: SharePartition) -> None:
         """See `ShareHost`."""
         del self.partitions[share.key]
-        for session in share.sessions:
-            del session.used[share.key.topic_id, share.key.partition]
+        for member in share.members:
+            del self.sessions[cast("Member", member)].used[share.key.topic_id, share.key.partition]
 
     def send_dead_letters(self, share: SharePartition) -> None:
         """See `ShareHost`."""

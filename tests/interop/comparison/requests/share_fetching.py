@@ -7,7 +7,7 @@ from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest
 from barnabas.replicated.share_state.calls import Initialize
 from barnabas.replicated.share_state.values import ShareKey
 from tests.interop.comparison.requests.build import batch, produce
-from tests.interop.comparison.requests.configuring import GROUP, SET, alter, dynamic
+from tests.interop.comparison.requests.configuring import GROUP, SET, alter, describe
 from tests.interop.comparison.talk import PATIENCE_SECONDS, response_class
 from tests.support.clusters.share_requests import parts, share_acknowledge, share_fetch
 from tests.support.clusters.wire import Wire
@@ -25,7 +25,8 @@ class Queue:
         if settings:
             values = {name.replace("_", "."): str(value) for name, value in settings.items()}
             talk.quietly(alter(GROUP, self.group, *((name, SET, value) for name, value in values.items())), 1)
-            talk.wait_until(lambda: dynamic(talk, self.group, GROUP) == values)
+            asked = describe((GROUP, self.group, list(values)))
+            talk.wait_until(lambda: {c.name: c.value for c in talk.quietly(asked, 4).results[0].configs} == values)
         self.put(*sizes)
         if start is not None:
             self.initialize(1, start)
