@@ -50,6 +50,9 @@ if TYPE_CHECKING:
     from barnabas.client.producer.receipts import RecordMetadata as RecordMetadata
     from barnabas.client.producer.transactions import ProducerFenced as ProducerFenced
     from barnabas.client.producer.transactions import TransactionAborted as TransactionAborted
+    from barnabas.client.queues.leases import ShareRecord as ShareRecord
+    from barnabas.client.queues.outcomes import AcknowledgementFailed as AcknowledgementFailed
+    from barnabas.client.queues.share_consumer import ShareConsumer as ShareConsumer
     from barnabas.client.statistics import BrokerStatistics as BrokerStatistics
     from barnabas.client.statistics import ConsumerStatistics as ConsumerStatistics
     from barnabas.client.statistics import Latency as Latency
@@ -58,6 +61,7 @@ if TYPE_CHECKING:
     from barnabas.client.statistics import Statistics as Statistics
 
 _HOMES: Final = {
+    "AcknowledgementFailed": "queues.outcomes",
     "Acl": "admin.acls",
     "AclFilter": "admin.acls",
     "AclOperation": "admin.acls",
@@ -100,6 +104,8 @@ _HOMES: Final = {
     "SchemaRegistryError": "errors",
     "SerializationError": "errors",
     "Statistics": "statistics",
+    "ShareConsumer": "queues.share_consumer",
+    "ShareRecord": "queues.leases",
     "TimedOut": "errors",
     "TransactionAborted": "producer.transactions",
     "UndecodableRecord": "deserializer",

@@ -12,7 +12,7 @@ from barnabas.operations.doctor.finding import Finding, Severity
 from barnabas.operations.drain import Drained, drain, undo_drain
 from barnabas.operations.errors import InvalidInput, MovesInProgress, NothingCommitted, OperationError, TooFewBrokers
 from barnabas.operations.events import LeftMoving, Notice, Progress
-from barnabas.operations.offset_resets import OffsetChange, Target, reset_offsets
+from barnabas.operations.offset_resets import OffsetChange, Target, reset_offsets, reset_share_offsets
 from barnabas.operations.reassignment.moves import (
     Proposal,
     Verification,
@@ -70,6 +70,7 @@ __all__ = [
     "read_plan",
     "read_plan_with_directories",
     "reset_offsets",
+    "reset_share_offsets",
     "save_plan",
     "shares",
     "uncordon",

@@ -8,7 +8,7 @@ from datetime import datetime
 from numbers import Integral
 from typing import Any, Final, Literal, cast
 
-from barnabas.client.admin import Admin, GroupDescription
+from barnabas.client.admin import Admin, GroupDescription, ShareOffset
 from barnabas.client.arguments.nouns import by_place, offset_spec
 from barnabas.client.arguments.rules import instance_of, optional, wrong
 from barnabas.client.errors import BrokerError, ConfigurationError
@@ -78,7 +78,7 @@ async def reset_offsets(
     that have a committed offset are reset.
     """
     target, wanted = instance_of(Target)(target, "target"), selected(wanted)
-    await _check_unused(admin, group)
+    await _check_unused(admin, group, is_share=False)
     committed = {place: known.offset for place, known in (await admin.group_offsets(group)).items()}
     places = await places_of(admin, target, wanted, committed)
     after = await offsets_of(admin, target, places, committed)
@@ -86,9 +86,33 @@ async def reset_offsets(
     return [OffsetChange(place, committed.get(place), after[place], refused.get(place)) for place in sorted(places)]
 
 
-async def _check_unused(admin: Admin, group: str) -> None:
+async def reset_share_offsets(
+    admin: Admin, group: str, target: Target, wanted: Selection = (), *, execute: bool
+) -> list[OffsetChange]:
+    """Like `reset_offsets`, for the start offsets of a share group. The group delivers all records from there on, even
+    those that it had finished. A group that does not exist is created.
+    """
+    target, wanted = instance_of(Target)(target, "target"), selected(wanted)
+    await _check_unused(admin, group, is_share=True)
+    starts: dict[Place, int] = {}
+    known = await admin.share_group_offsets(group)
+    for place, found in known.items():
+        if isinstance(found, ShareOffset) and found.start_offset is not None:
+            starts[place] = found.start_offset
+        elif isinstance(found, BrokerError) and is_wanted(place, wanted):
+            raise found
+    places = await places_of(admin, target, wanted, known)
+    after = await offsets_of(admin, target, places, starts)
+    refused = await admin.alter_share_group_offsets(group, after) if execute else {}
+    return [OffsetChange(place, starts.get(place), after[place], refused.get(place)) for place in sorted(places)]
+
+
+async def _check_unused(admin: Admin, group: str, *, is_share: bool) -> None:
     described = (await admin.describe_groups([group]))[group]
     if isinstance(described, GroupDescription):
+        if is_share != (described.type == "share"):
+            command = "group" if is_share else "share"
+            raise OperationError(f"group {group} is a {described.type} group; use `barnabas {command} reset-offsets`")
         if described.state not in _EMPTY_STATES:
             raise OperationError(
                 f"group {group} is {described.state} with {len(described.members)} members; stop them first, "
@@ -99,7 +123,7 @@ async def _check_unused(admin: Admin, group: str) -> None:
 
 
 async def places_of(
-    admin: Admin, target: Target, wanted: Mapping[str, Collection[int]], committed: Mapping[Place, int]
+    admin: Admin, target: Target, wanted: Mapping[str, Collection[int]], committed: Collection[Place]
 ) -> list[Place]:
     """The partitions to reset: those in the target, the requested ones, or those with committed offsets."""
     if target.places:

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.client.admin import TOPIC, NewTopic
+from barnabas.client.admin_types import GroupDescription
 from barnabas.client.arguments import nouns, rules
 from barnabas.client.deserializer import RecordDeserializer
 from barnabas.client.errors import ClientError
@@ -27,6 +28,7 @@ from barnabas.testing.connections import POLL_SECONDS, Connections, wait_until
 from barnabas.testing.errors import ClusterError, NotRestored
 from barnabas.testing.isolation import successes
 from barnabas.testing.lag import count_records, partitions_of, unread_starts
+from barnabas.testing.share_lag import share_lag
 
 if TYPE_CHECKING:
     from barnabas.client import Admin as AsyncAdmin
@@ -159,7 +161,7 @@ class Kafka:
 
     def wait_for_group(self, group: str, lag: int = 0, timeout: float | timedelta = TIMEOUT) -> None:
         """Return when the group has committed offsets, and at most `lag` records follow them. AssertionError after
-        `timeout` seconds.
+        `timeout` seconds. For a share group, at most `lag` records are left to acknowledge or reject.
         """
         lag, seconds = nouns.offset(lag, "lag"), rules.seconds(timeout, "timeout")
         deadline = time.monotonic() + seconds
@@ -177,6 +179,9 @@ class Kafka:
         return self._lag(group, most=None)
 
     def _lag(self, group: str, most: int | None) -> int | None:
+        described = self._own.admin.describe_groups([group])[group]
+        if isinstance(described, GroupDescription) and described.type == "share":
+            return share_lag(self._own.admin, group, self._own.consumer, most)
         starts = unread_starts(self._own.admin, group)
         if starts is None:
             return None

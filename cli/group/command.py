@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 from typing import Annotated
 
@@ -20,6 +20,7 @@ from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
 from barnabas.operations import offset_resets
+from barnabas.operations.offset_resets import OffsetChange
 
 app = noun("Show and change consumer groups and their offsets.")
 
@@ -34,7 +35,9 @@ Topics = Annotated[
 @app.command("list")
 def list_groups(
     state: Annotated[list[str] | None, typer.Option(metavar="STATE", help="Stable, Empty, ...")] = None,
-    kind: Annotated[list[str] | None, typer.Option("--type", metavar="TYPE", help="classic, consumer, ...")] = None,
+    kind: Annotated[
+        list[str] | None, typer.Option("--type", metavar="TYPE", help="classic, consumer, share or streams.")
+    ] = None,
     as_json: AsJson = False,
     *,
     access: Access,
@@ -68,59 +71,74 @@ def lag(
     show_lags(with_admin(access, lambda admin: fetch_lags(admin, groups, wanted)), as_json=as_json)
 
 
-@app.command("reset-offsets")
-def reset_offsets(
-    group: Group,
-    topic: Topics = None,
-    all_topics: Annotated[
-        bool, typer.Option("--all-topics", help="All topics for which the group has committed offsets.")
-    ] = False,
-    to_earliest: Annotated[bool, typer.Option("--to-earliest", help="The start of the logs.")] = False,
-    to_latest: Annotated[bool, typer.Option("--to-latest", help="The end of the logs.")] = False,
-    to_current: Annotated[bool, typer.Option("--to-current", help="The group's current offsets.")] = False,
-    to_offset: Annotated[int | None, typer.Option(metavar="OFFSET", min=0, help="This offset.")] = None,
-    shift_by: Annotated[int | None, typer.Option(metavar="N", help="N records forward, or back if negative.")] = None,
-    to_datetime: Annotated[
-        str | None,
-        typer.Option(
-            metavar="TIME",
-            help="The first record at or after this time: 2026-01-31T12:00:00[+01:00]. Default zone: UTC.",
-        ),
-    ] = None,
-    by_duration: Annotated[
-        str | None,
-        typer.Option(metavar="DURATION", help="The first record that is at most this old: 90s, 15m, 6h, 7d, PT1H30M."),
-    ] = None,
-    from_file: Annotated[
-        Path | None, typer.Option(metavar="FILE", help="Lines of topic,partition,offset.", exists=True, dir_okay=False)
-    ] = None,
-    execute: Annotated[
-        bool, typer.Option("--execute", help="Change the offsets. Without it they are only shown.")
-    ] = False,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Only show the new offsets. This is the default.")] = False,
-    as_json: AsJson = False,
-    *,
-    access: Access,
-) -> None:
-    """Reset the offsets of a group that has no members."""
-    if execute and dry_run:
-        raise UsageError("--execute changes the offsets and --dry-run only shows them; use one of them")
-    target = parse_target(
-        earliest=to_earliest,
-        latest=to_latest,
-        current=to_current,
-        offset=to_offset,
-        shift=shift_by,
-        datetime_text=to_datetime,
-        duration_text=by_duration,
-        file=from_file,
-        group=group,
-    )
-    wanted = parse_places(topic)
-    if not wanted and not all_topics and not target.places:
-        raise UsageError("which topics? Give --topic, --all-topics or --from-file")
-    plan = with_admin(access, lambda admin: offset_resets.reset_offsets(admin, group, target, wanted, execute=execute))
-    show_plan(plan, executed=execute, as_json=as_json)
+def reset_command(reset: Callable[..., Awaitable[list[OffsetChange]]], before: str) -> Callable[..., None]:
+    """`reset-offsets` for one type of group. `before` is the name of that type's offsets."""
+
+    def reset_offsets(
+        group: Group,
+        topic: Topics = None,
+        all_topics: Annotated[
+            bool, typer.Option("--all-topics", help="All topics for which the group has offsets.")
+        ] = False,
+        to_earliest: Annotated[bool, typer.Option("--to-earliest", help="The start of the logs.")] = False,
+        to_latest: Annotated[bool, typer.Option("--to-latest", help="The end of the logs.")] = False,
+        to_current: Annotated[bool, typer.Option("--to-current", help="The group's current offsets.")] = False,
+        to_offset: Annotated[int | None, typer.Option(metavar="OFFSET", min=0, help="This offset.")] = None,
+        shift_by: Annotated[
+            int | None, typer.Option(metavar="N", help="N records forward, or back if negative.")
+        ] = None,
+        to_datetime: Annotated[
+            str | None,
+            typer.Option(
+                metavar="TIME",
+                help="The first record at or after this time: 2026-01-31T12:00:00[+01:00]. Default zone: UTC.",
+            ),
+        ] = None,
+        by_duration: Annotated[
+            str | None,
+            typer.Option(
+                metavar="DURATION", help="The first record that is at most this old: 90s, 15m, 6h, 7d, PT1H30M."
+            ),
+        ] = None,
+        from_file: Annotated[
+            Path | None,
+            typer.Option(metavar="FILE", help="Lines of topic,partition,offset.", exists=True, dir_okay=False),
+        ] = None,
+        execute: Annotated[
+            bool, typer.Option("--execute", help="Change the offsets. Without it they are only shown.")
+        ] = False,
+        dry_run: Annotated[
+            bool, typer.Option("--dry-run", help="Only show the new offsets. This is the default.")
+        ] = False,
+        as_json: AsJson = False,
+        *,
+        access: Access,
+    ) -> None:
+        if execute and dry_run:
+            raise UsageError("--execute changes the offsets and --dry-run only shows them; use one of them")
+        target = parse_target(
+            earliest=to_earliest,
+            latest=to_latest,
+            current=to_current,
+            offset=to_offset,
+            shift=shift_by,
+            datetime_text=to_datetime,
+            duration_text=by_duration,
+            file=from_file,
+            group=group,
+        )
+        wanted = parse_places(topic)
+        if not wanted and not all_topics and not target.places:
+            raise UsageError("which topics? Give --topic, --all-topics or --from-file")
+        plan = with_admin(access, lambda admin: reset(admin, group, target, wanted, execute=execute))
+        show_plan(plan, before=before, executed=execute, as_json=as_json)
+
+    return reset_offsets
+
+
+app.command("reset-offsets", help="Reset the offsets of a group that has no members.")(
+    reset_command(offset_resets.reset_offsets, "committed")
+)
 
 
 @app.command("remove-members")

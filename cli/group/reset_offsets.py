@@ -69,14 +69,14 @@ def read_file(path: Path, group: str | None = None) -> dict[Place, int]:
     return {(row.cells["topic"], row.number("partition")): row.number("offset") for row in own}
 
 
-def show_plan(plan: Sequence[OffsetChange], *, executed: bool, as_json: bool) -> None:
+def show_plan(plan: Sequence[OffsetChange], *, executed: bool, as_json: bool, before: str = "committed") -> None:
     """Print a line for each partition that was or would be reset. Exits with 1 if any partition failed."""
     if as_json:
         show_json({"executed": executed, "partitions": [_json(move) for move in plan]})
     else:
         moved = [move for move in plan if move.error is None]
         rows = ([*move.place, "-" if move.before is None else move.before, move.after] for move in moved)
-        show_table(["topic", "partition", "committed", "new offset"], rows)
+        show_table(["topic", "partition", before, "new offset"], rows)
         if not executed:
             say("nothing was changed; use --execute to change the offsets")
     show_failures(move.error for move in plan)

@@ -8,7 +8,7 @@ from typing import Any
 
 from barnabas.cli.terminal.output import error_json, show_each, show_failures, show_json, show_table
 from barnabas.cli.terminal.wrapping import say
-from barnabas.client.admin import Admin, GroupDescription, GroupListing
+from barnabas.client.admin import Admin, GroupDescription, GroupListing, ShareOffset
 from barnabas.client.errors import ClientError
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
 from barnabas.operations.offset_resets import is_wanted
@@ -25,10 +25,11 @@ def show_list(groups: Sequence[GroupListing], *, as_json: bool) -> None:
 
 def show_descriptions(groups: Mapping[str, GroupDescription | ClientError], *, as_json: bool) -> None:
     """Each group with its members; exits with 1 if one could not be described."""
-    show_each(groups, key="group", facts=_facts, show=_show_description, as_json=as_json)
+    show_each(groups, key="group", facts=group_facts, show=show_description, as_json=as_json)
 
 
-def _show_description(group: GroupDescription) -> None:
+def show_description(group: GroupDescription) -> None:
+    """Print a group's state and its members."""
     epoch = f", epoch {group.epoch}" if group.epoch >= 0 else ""
     assignor = f", assignor {group.assignor}" if group.assignor else ""
     say(f"group {group.group}: {group.state}, {group.type}{epoch}{assignor}, coordinator {group.coordinator}")
@@ -44,7 +45,8 @@ def _show_description(group: GroupDescription) -> None:
     )
 
 
-def _facts(group: GroupDescription) -> dict[str, Any]:
+def group_facts(group: GroupDescription) -> dict[str, Any]:
+    """The same for JSON."""
     return {
         "type": group.type,
         "state": group.state,
@@ -81,10 +83,14 @@ class Lag:
     committed: int | None
     end: int | None
     member: str | None
+    unfinished: int | None = None
+    """The lag of a share group, which may have finished records after its start offset."""
 
     @property
     def lag(self) -> int | None:
         """The number of offsets after the committed one, or None if that is unknown."""
+        if self.unfinished is not None:
+            return self.unfinished
         return None if self.committed is None or self.end is None else max(self.end - self.committed, 0)
 
 
@@ -105,6 +111,9 @@ async def fetch_lags(admin: Admin, groups: Iterable[str], wanted: Mapping[str, C
         if isinstance(described, ClientError):
             lags.errors.append(described)
             continue
+        if described.type == "share":
+            await _add_share_lags(admin, group, wanted, lags)
+            continue
         readers = {place: member.member_id for member in described.members for place in member.assigned}
         committed = await admin.group_offsets(group)
         places = sorted(place for place in {**committed, **readers} if is_wanted(place, wanted))
@@ -124,6 +133,19 @@ async def fetch_lags(admin: Admin, groups: Iterable[str], wanted: Mapping[str, C
                 )
             )
     return lags
+
+
+async def _add_share_lags(admin: Admin, group: str, wanted: Mapping[str, Collection[int]], lags: Lags) -> None:
+    """A share group's start offsets stand for committed ones. Its partitions have no single reader."""
+    offsets = {place: at for place, at in (await admin.share_group_offsets(group)).items() if is_wanted(place, wanted)}
+    points: dict[Place, OffsetSpec] = dict.fromkeys(offsets, "latest")
+    ends = await admin.list_offsets(points, patience=ELECTION_SECONDS)
+    for place, at in offsets.items():
+        end = ends[place]
+        lags.errors += [each for each in (at, end) if isinstance(each, ClientError)][:1]
+        if isinstance(at, ShareOffset):
+            end_offset = end.offset if isinstance(end, ListedOffset) else None
+            lags.partitions.append(Lag(group, place, at.start_offset, end_offset, None, at.lag))
 
 
 def show_lags(lags: Lags, *, as_json: bool) -> None:

@@ -16,8 +16,9 @@ from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.group_tables import describe
 from barnabas.cli.kafka_tools.options import Options, all_good, good, table
 from barnabas.client.admin import Admin, GroupListing
-from barnabas.client.errors import ClientError
+from barnabas.client.errors import BrokerError, ClientError
 from barnabas.operations import offset_resets
+from barnabas.protocol.errors import ErrorCode
 
 _TARGETS: Final = ("--to-earliest", "--to-latest", "--to-current")
 _TARGETS_WITH_NUMBER: Final = ("--to-offset", "--shift-by")
@@ -114,6 +115,10 @@ async def _list(found: Namespace, admin: Admin) -> None:
 
 async def _describe(found: Namespace, admin: Admin) -> None:
     groups = await admin.describe_groups(await _names(found, admin))
+    for name, group in groups.items():
+        if not isinstance(group, ClientError) and group.type not in _TYPES:
+            why = f"Group {name} is not a consumer group."
+            groups[name] = BrokerError(ErrorCode.GROUP_ID_NOT_FOUND, f"group {name}", why)
     for _, group in sorted(groups.items()):
         if not isinstance(group, ClientError):
             await describe(found, admin, group)

@@ -23,6 +23,7 @@ from barnabas.cli.schema.options import Registry
 from barnabas.cli.terminal.progress import Progress, is_watched, progress_bar
 from barnabas.cli.terminal.streams import leave_stdout, write_stdout
 from barnabas.cli.terminal.wrapping import say
+from barnabas.client.admin import Admin
 from barnabas.client.consumer import Consumer, Start
 from barnabas.client.consumer.fetcher import ConsumerRecord
 from barnabas.client.consumer.iteration import MAX_RECORDS
@@ -79,6 +80,7 @@ class Source:
     """Seconds to wait for a broker's answer, or for the next record before the end. A longer wait is an error."""
     group: str | None = None
     isolation: Isolation = Isolation.UNCOMMITTED
+    queue: str | None = None
 
 
 @app.command()
@@ -100,6 +102,15 @@ def consume(
             metavar="GROUP",
             help="Join this group, resume at its offsets, and commit what is printed. "
             "--from applies to partitions without an offset.",
+        ),
+    ] = None,
+    queue: Annotated[
+        str | None,
+        typer.Option(
+            "--queue",
+            metavar="GROUP",
+            help="Join this share group, and acknowledge what is printed. "
+            "--from applies if the group is new to the topic and has no members.",
         ),
     ] = None,
     partition: Annotated[
@@ -139,7 +150,16 @@ def consume(
     partitions = (*named, *(partition or ()))
     if group is not None and (partitions or not group):
         raise UsageError("--group needs a name, and takes no partitions: the group assigns them")
-    source = Source(topic, partitions, _parse_start(start), follow, max_records, access.timeout, group, isolation_level)
+    if queue is not None and (partitions or group is not None or not queue):
+        raise UsageError("--queue needs a name, and takes neither --group nor partitions")
+    if queue is not None and isolation_level is not Isolation.UNCOMMITTED:
+        raise UsageError(
+            f"a share group has its own isolation level: `barnabas config alter group {queue} "
+            "--set share.isolation.level=read_committed`"
+        )
+    source = Source(
+        topic, partitions, _parse_start(start), follow, max_records, access.timeout, group, isolation_level, queue
+    )
     separator = parse_separator(key_separator) if key_separator is not None else HEADERS_END if print_key else None
     form = TextForm(separator, headers, null.encode())
     deserializer = _deserializer(schema, schema_registry, access)
@@ -182,6 +202,9 @@ async def _consume(
         Consumer(access.bootstrap, auto_offset_reset="none", **group, **settings) as consumer,
         telling(consumer, access),
     ):
+        if source.queue is not None:
+            await _consume_queue(consumer, source.queue, source, deserializer, line)
+            return
         if source.group is None:
             await print_records(consumer, source, line)
             await _warn_if_past_end(consumer, source)
@@ -202,6 +225,40 @@ async def _consume(
     )
     async with member:
         await _print_as_member(member, source, ends, line)
+
+
+async def _consume_queue(
+    consumer: Consumer,
+    group: str,
+    source: Source,
+    deserializer: RecordDeserializer[Any] | None,
+    line: Callable[[ConsumerRecord], bytes],
+) -> None:
+    from barnabas.cli.records.consume_queue import print_queue, start_if_new  # noqa: PLC0415 - saves 30 ms at start
+    from barnabas.client.queues.share_consumer import ShareConsumer  # noqa: PLC0415
+
+    cluster, start = consumer.cluster, source.start
+    places = [(source.topic, number) for number in (await find_topic(cluster, source.topic)).partitions]
+    firsts = await consumer.offsets(dict.fromkeys(places, "earliest"))
+    ends = await consumer.offsets(dict.fromkeys(places, "latest"))
+    starts = (
+        {"earliest": firsts, "latest": ends}[start]
+        if isinstance(start, str)
+        else await _offsets(consumer, places, start)
+    )
+    starts = {place: min(max(starts[place], firsts[place]), ends[place]) for place in places}
+    if not await start_if_new(Admin(cluster), group, source.topic, starts) and start != "earliest":
+        say(f"barnabas: warning: --from is ignored, because share group {group} has its own start", err=True)
+    queue: ShareConsumer[Any, Any] = ShareConsumer(
+        cluster,
+        group=group,
+        topics=[source.topic],
+        value_deserializer=deserializer,
+        prefetch=False,
+        fetch_max_wait=min(_LOOK_SECONDS, cluster.request_timeout / 2),
+    )
+    async with queue:
+        await print_queue(queue, group, None if source.follow else ends, source.max_records, line)
 
 
 async def _warn_if_past_end(consumer: Consumer, source: Source) -> None:

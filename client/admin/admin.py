@@ -30,6 +30,7 @@ from barnabas.client.admin_types import (
     ProducerState,
     QuorumDescription,
     QuotaEntity,
+    ShareOffset,
     TopicDescription,
     TransactionDescription,
     TransactionListing,
@@ -202,6 +203,44 @@ class Admin(TrioClient):
         from barnabas.client.admin import groups as admin  # noqa: PLC0415 - saves 20 ms at start
 
         return await admin.delete_group_offsets(self.cluster, group, places)
+
+    async def list_share_groups(self, *, states: Iterable[str] = ()) -> list[GroupListing]:
+        """The share groups, by name, or those in one of these states."""
+        return await self.list_groups(states=states, types=["share"])
+
+    async def describe_share_groups(self, groups: Iterable[str]) -> dict[str, GroupDescription | ClientError]:
+        """Describe these share groups with their members. The error for any other name is GROUP_ID_NOT_FOUND."""
+        from barnabas.client.admin import share_groups as admin  # noqa: PLC0415 - saves 20 ms at start
+
+        return await admin.describe_share_groups(self.cluster, groups)
+
+    async def share_group_offsets(self, group: str) -> dict[Place, ShareOffset | BrokerError]:
+        """A share group's start offset and lag, by (topic, partition)."""
+        from barnabas.client.admin import share_groups as admin  # noqa: PLC0415 - saves 20 ms at start
+
+        return await admin.share_group_offsets(self.cluster, group)
+
+    async def alter_share_group_offsets(
+        self, group: str, offsets: Mapping[Place, int]
+    ) -> dict[Place, BrokerError | None]:
+        """Set the start offsets of a share group without members, and forget its delivery counts in these partitions.
+        This creates the group if it does not exist.
+        """
+        from barnabas.client.admin import share_groups as admin  # noqa: PLC0415 - saves 20 ms at start
+
+        return await admin.alter_share_group_offsets(self.cluster, group, offsets)
+
+    async def delete_share_group_offsets(self, group: str, topics: Iterable[str]) -> dict[str, BrokerError | None]:
+        """Make a share group without members forget these topics."""
+        from barnabas.client.admin import share_groups as admin  # noqa: PLC0415 - saves 20 ms at start
+
+        return await admin.delete_share_group_offsets(self.cluster, group, topics)
+
+    async def delete_share_groups(self, groups: Iterable[str]) -> dict[str, ClientError | None]:
+        """Delete share groups that have no members. Unlike `delete_groups`, this refuses groups of other types."""
+        described = await self.describe_share_groups(groups)
+        deleted = await self.delete_groups(name for name in described if not isinstance(described[name], ClientError))
+        return {name: found if isinstance(found, ClientError) else deleted[name] for name, found in described.items()}
 
     async def list_transactions(
         self,

@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 else:
     ReadK, ReadV = TypeVar("ReadK"), TypeVar("ReadV")
 
+Handler = Callable[[ShareRecord[ReadK, ReadV]], object]
+"""A plain function that processes one record."""
 _Client = AsyncShareConsumer[Any, Any]
 _Records = list[ShareRecord[Any, Any]]
 
@@ -65,7 +67,7 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
         """Up to `max_records` records as soon as there are any. Call `acknowledge`, `release` or `reject` for each."""
         return _take(self._thread, lambda client: client.read(max_records, max_wait))
 
-    def run(self, handler: Callable[[ShareRecord[ReadK, ReadV]], object], *, concurrency: int = 1) -> None:
+    def run(self, handler: Handler[ReadK, ReadV], *, concurrency: int = 1) -> None:
         """Call a plain function for each record, in `concurrency` threads, until `stop`.
 
         A handler that returns acknowledges its record. If the handler or a deserializer raises an exception, it is
@@ -101,7 +103,7 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
         if errors:
             raise errors[0]
 
-    def _work(self, handler: Callable[[ShareRecord[ReadK, ReadV]], object]) -> None:
+    def _work(self, handler: Handler[ReadK, ReadV]) -> None:
         spans = self._thread.client._spans
         while True:
             try:

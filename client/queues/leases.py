@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, fields
 from math import inf
-from typing import Final
+from typing import Any, Final
 
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord, K, Place, V
@@ -72,6 +72,16 @@ class _Leased(ConsumerRecord[K, V]):
     _lease: Lease
     _is_decoded: bool
 
+    def _belong_to(self, lease: Lease) -> None:
+        self._lease, self._is_decoded = lease, False
+        lease.open.add(self.offset)
+
+    def _decode(self, convert: Callable[[Any], object]) -> None:
+        """A record that is put back must not be decoded twice."""
+        if not self._is_decoded:
+            convert(self)
+            self._is_decoded = True
+
 
 @dataclass(slots=True)
 class ShareRecord(_Leased[K, V]):
@@ -105,8 +115,7 @@ def read_leased(batch: RecordBatch, leases: list[Lease], *, check_crc: bool) -> 
                 record = ShareRecord(
                     topic, partition, offset, timestamp, key, value, headers, kind, lease.delivery_count
                 )
-                record._lease, record._is_decoded = lease, False
-                lease.open.add(offset)
+                record._belong_to(lease)
                 yield record
 
 

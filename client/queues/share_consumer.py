@@ -38,6 +38,8 @@ if TYPE_CHECKING:
 
 _log: Final = logging.getLogger("barnabas.client")
 MAX_RECORDS: Final = 500
+Handler = Callable[[ShareRecord[K, V]], Awaitable[object]]
+"""An async function that processes one record."""
 _PATIENCE_AFTER_ERROR: Final = 5.0
 _OF_THE_GROUP: Final = frozenset({"auto_offset_reset", "isolation_level"})
 
@@ -210,7 +212,7 @@ class ShareConsumer(TrioClient, Generic[K, V]):
     async def _take(self, most: int, wait: float) -> list[ShareRecord[K, V]]:
         return await self._taking.take(most, wait)
 
-    async def run(self, handler: Callable[[ShareRecord[K, V]], Awaitable[object]], *, concurrency: int = 1) -> None:
+    async def run(self, handler: Handler[K, V], *, concurrency: int = 1) -> None:
         """Call an async function for each record, up to `concurrency` at a time, until `stop` or a cancellation.
 
         A handler that returns acknowledges its record. If the handler or a deserializer raises an exception, it is
@@ -223,7 +225,7 @@ class ShareConsumer(TrioClient, Generic[K, V]):
         except ExceptionGroup as group:  # all workers fail for the same reason
             raise group.exceptions[0] from group.exceptions[0].__cause__
 
-    async def _work(self, handler: Callable[[ShareRecord[K, V]], Awaitable[object]]) -> None:
+    async def _work(self, handler: Handler[K, V]) -> None:
         while not self._acquiring.is_stopped:
             try:
                 async for record in self:

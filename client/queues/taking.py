@@ -16,7 +16,7 @@ from typing import Any, Final, Generic, Self
 
 import trio
 
-from barnabas.client.deserializer import Deserializer, UndecodableRecord, _convert_whole
+from barnabas.client.deserializer import Deserializer, UndecodableRecord
 from barnabas.client.errors import ClientClosed
 from barnabas.client.positions import K, V
 from barnabas.client.queues.acquiring import Acquiring
@@ -27,11 +27,6 @@ from barnabas.client.serializer import LookUpFirst
 _YIELD_AFTER: Final = 0.02
 """Seconds after which a loop whose body never awaits lets the consumer's tasks run."""
 NOT_OPEN: Final = "the share consumer is not open: use it inside its `async with` block"
-
-
-def _converter(deserializer: Deserializer[Any, Any]) -> Callable[[ShareRecord[Any, Any]], object] | None:
-    of_key, of_value = deserializer._of_key, deserializer._of_value
-    return None if of_key is None and of_value is None else partial(_convert_whole, of_key, of_value)
 
 
 class Taking(Generic[K, V]):
@@ -45,7 +40,7 @@ class Taking(Generic[K, V]):
     ) -> None:
         self._acquiring: Final = acquiring
         self._held: Final = acquiring.held
-        self._convert: Final = _converter(deserializer)
+        self._convert: Final = deserializer.converter()
         self.tasks: Final = make_tasks(self._arrived)
         self._waiters: Final = trio.lowlevel.ParkingLot()
         self._looking_up: Final = trio.StrictFIFOLock()
@@ -104,10 +99,9 @@ class Taking(Generic[K, V]):
         if now >= self._yield_at:
             return None
         record = held.take(now)
-        if record is not None and self._convert is not None and not record._is_decoded:
+        if record is not None and self._convert is not None:
             try:
-                self._convert(record)
-                record._is_decoded = True
+                record._decode(self._convert)
             except BaseException as error:
                 held.put_back([record])
                 if isinstance(error, LookUpFirst | UndecodableRecord):
@@ -166,8 +160,7 @@ class Taking(Generic[K, V]):
         done = 0
         try:
             for record in records:
-                if not record._is_decoded:
-                    await self._decode(record)
+                await self._decode(record)
                 done += 1
         except UndecodableRecord:
             if not done:
@@ -183,14 +176,12 @@ class Taking(Generic[K, V]):
     async def _decode(self, record: ShareRecord[Any, Any]) -> None:
         assert self._convert is not None
         with suppress(LookUpFirst):
-            self._convert(record)
-            record._is_decoded = True
+            record._decode(self._convert)
             return
         async with self._looking_up:  # a deserializer keeps the result of only one lookup
             while not record._is_decoded:
                 try:
-                    self._convert(record)
-                    record._is_decoded = True
+                    record._decode(self._convert)
                 except LookUpFirst as first:
                     await first.look_up()
 

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.interop.comparison.case import SAID_AT_THE_END
+from tests.support.client import queue_suite
 from tests.support.kafka import apache_kafka
 from tests.support.kafka.apache_kafka import ApacheKafka
 from tests.support.kafka.one_broker import OneBroker, one_apache_kafka
@@ -78,7 +79,7 @@ def kafka_of_one() -> Iterator[ApacheKafka]:
     """A controller and a broker of Apache Kafka that nobody stops."""
     if (lacking := apache_kafka.missing()) is not None:
         pytest.skip(lacking)
-    with apache_kafka.apache_kafka(brokers=1, controllers=1) as running:
+    with apache_kafka.apache_kafka(brokers=1, controllers=1, overrides=queue_suite.OVERRIDES) as running:
         yield running
 
 

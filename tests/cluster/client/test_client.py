@@ -66,6 +66,10 @@ ADMINISTRATION = {
     ApiKey.OFFSET_DELETE: Admin.delete_group_offsets,
     ApiKey.DELETE_GROUPS: Admin.delete_groups,
     ApiKey.LEAVE_GROUP: Admin.remove_members,
+    ApiKey.SHARE_GROUP_DESCRIBE: Admin.describe_share_groups,
+    ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS: Admin.share_group_offsets,
+    ApiKey.ALTER_SHARE_GROUP_OFFSETS: Admin.alter_share_group_offsets,
+    ApiKey.DELETE_SHARE_GROUP_OFFSETS: Admin.delete_share_group_offsets,
     ApiKey.LIST_TRANSACTIONS: Admin.list_transactions,
     ApiKey.DESCRIBE_TRANSACTIONS: Admin.describe_transactions,
     ApiKey.DESCRIBE_PRODUCERS: Admin.describe_producers,
@@ -86,6 +90,9 @@ OF_PRODUCERS_AND_CONSUMERS = {
     ApiKey.ADD_OFFSETS_TO_TXN,
     ApiKey.TXN_OFFSET_COMMIT,
     ApiKey.END_TXN,
+    ApiKey.SHARE_GROUP_HEARTBEAT,
+    ApiKey.SHARE_FETCH,
+    ApiKey.SHARE_ACKNOWLEDGE,
 }
 OF_KAFKA_STREAMS = {key for key in ApiKey if key.name.startswith("STREAMS_GROUP")}
 OF_ALL_CLIENTS = {ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE}

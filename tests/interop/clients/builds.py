@@ -72,6 +72,7 @@ def _build_go(source: Path, target: Path) -> None:
         "./franz",
         "./sarama",
         "./registry",
+        "./queue",
         directory=source,
     )
 

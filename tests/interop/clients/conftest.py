@@ -20,6 +20,7 @@ OVERRIDES = {
     "group.initial.rebalance.delay.ms": "0",
     "group.consumer.min.heartbeat.interval.ms": "100",
     "group.consumer.heartbeat.interval.ms": "200",
+    "group.share.min.record.lock.duration.ms": "1000",
     "group.streams.min.heartbeat.interval.ms": "100",
     "group.streams.heartbeat.interval.ms": "300",
     "group.streams.min.session.timeout.ms": "6000",

@@ -20,6 +20,7 @@ import pytest
 from barnabas.client.blocking import Consumer, Producer
 from barnabas.client.errors import ClientError
 from tests.support.cli.command_harness import Run
+from tests.support.cli.share_commands import check_share_groups_are_consumed_seen_moved_and_deleted
 from tests.support.client.suite import unique
 
 CODECS: Final = ("none", "gzip", "snappy", "lz4", "zstd")
@@ -473,6 +474,7 @@ def checks() -> dict[str, Check]:
         "records that do not fit": check_records_that_do_not_fit,
         "perf": check_perf_measures_each_load,
         "groups": check_groups_are_seen_moved_and_deleted,
+        "share groups": check_share_groups_are_consumed_seen_moved_and_deleted,
         "static members": check_static_members_are_removed,
         "transactions": check_transactions_are_seen_and_ended,
         "one partition of a transaction": check_a_transaction_is_ended_in_one_partition,

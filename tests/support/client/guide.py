@@ -24,14 +24,16 @@ MOST_SECONDS = 300
 _HOMES = {"trio": "barnabas.client", "asyncio": "barnabas.client.aio", "blocking": "barnabas.client.blocking"}
 
 
-def run_example(example: str, bootstrap: str, kind: str = "trio") -> None:
+def run_example(example: str, bootstrap: str, kind: str = "trio", *, own_groups: bool = True) -> None:
     """Run a whole program, or what stands in one, with this kind of client. For trio, only the address changes."""
     home = import_module(_HOMES[kind])
     names: dict[str, Any] = {name: getattr(client, name) for name in client.__all__} | {"BOOTSTRAP": bootstrap}
     names |= {name: getattr(home, name) for name in home.__all__}
     tree = ast.parse(ADDRESS.sub(f'BOOTSTRAP = "{bootstrap}"', example))
     if kind != "trio":
-        tree = ast.fix_missing_locations((_ForAsyncio if kind == "asyncio" else _ForBlocking)(kind).visit(tree))
+        tree = ast.fix_missing_locations(
+            (_ForAsyncio if kind == "asyncio" else _ForBlocking)(kind, own_groups).visit(tree)
+        )
     code = compile(tree, str(GUIDE), "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
     if code.co_flags & CO_COROUTINE:
         kinds.run(kind, _in_time, code, names)
@@ -50,8 +52,9 @@ class _ForAnotherKind(ast.NodeTransformer):
     library: str
     """It stands in for trio."""
 
-    def __init__(self, kind: str) -> None:
+    def __init__(self, kind: str, own_groups: bool) -> None:
         self._kind = kind
+        self._own_groups = own_groups
 
     def visit_Import(self, node: ast.Import) -> ast.AST:
         return ast.Import([ast.alias(self.library, "trio") if each.name == "trio" else each for each in node.names])
@@ -65,7 +68,7 @@ class _ForAnotherKind(ast.NodeTransformer):
         ]
 
     def visit_keyword(self, node: ast.keyword) -> ast.AST:
-        if node.arg == "group" and isinstance(node.value, ast.Constant):
+        if self._own_groups and node.arg == "group" and isinstance(node.value, ast.Constant):
             return ast.keyword("group", ast.Constant(f"{node.value.value}-{self._kind}"))
         return self.generic_visit(node)
 

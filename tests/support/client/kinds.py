@@ -49,6 +49,7 @@ def of_this_kind(name):
 
 
 Admin, Cluster, Consumer, Producer = map(of_this_kind, ("Admin", "Cluster", "Consumer", "Producer"))
+ShareConsumer = of_this_kind("ShareConsumer")
 
 
 def _for_blocking(argument):
@@ -66,7 +67,8 @@ async def _in_thread(function, *arguments):
 
 async def _next(iterator):
     """A cancelled call goes on in its thread, until the consumer is closed."""
-    found = await trio.to_thread.run_sync(next, iterator, None, abandon_on_cancel=True)
+    held = [iterator]  # an idle thread must not keep the iterator alive
+    found = await trio.to_thread.run_sync(lambda: next(held.pop(), None), abandon_on_cancel=True)
     if found is None:
         raise StopAsyncIteration
     return found
@@ -125,7 +127,7 @@ class _Awaitable:
         return _Lists(self.plain.columns(*arguments, **named))
 
     def __aiter__(self):
-        return self
+        return _Lists(iter(self.plain))
 
     async def __anext__(self):
         return await _next(self.plain)

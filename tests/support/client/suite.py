@@ -36,9 +36,9 @@ def unique(name: str) -> str:
     return f"{name}-{random.randrange(1 << 40):x}"
 
 
-async def new_topic(bootstrap: str, *, partitions: int = PARTITIONS, records: int = 0) -> str:
+async def new_topic(bootstrap: str, *, partitions: int = PARTITIONS, records: int = 0, prefix: str = "t") -> str:
     """A topic with this many records, the same number in each partition, their values 0, 1, 2, ...; it has leaders."""
-    name = unique("t")
+    name = unique(prefix)
     async with Admin(bootstrap) as admin:
         created = (await admin.create_topics([NewTopic(name, partitions)]))[name]
         assert not isinstance(created, BrokerError), created

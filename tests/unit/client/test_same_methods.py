@@ -10,7 +10,9 @@ from barnabas.client.arguments.checked import methods_to_check
 from barnabas.client.arguments.table import SECURITY, rule_for
 from barnabas.client.blocking import clients
 from barnabas.client.blocking.settings import ConsumerSettings, MembershipSettings, ProducerSettings
+from barnabas.client.blocking.share_settings import ShareConsumerSettings
 from barnabas.client.producer import ColumnsReceipt, receipts
+from barnabas.client.queues.share_consumer import RULES as SHARE_RULES
 from barnabas.client.schemas.arguments import RULES
 from barnabas.client.schemas.deserializer import SchemaDeserializer
 from barnabas.client.schemas.rest import BlockingRegistry, SchemaRegistry
@@ -22,6 +24,7 @@ PAIRS = [
     (clients.Consumer, client.Consumer, {"open", "close"}),
     (clients.Admin, client.Admin, {"open", "close", "call"}),
     (blocking.GroupMembership, client.GroupMembership, {"open", "close"}),
+    (blocking.ShareConsumer, client.ShareConsumer, {"open", "close"}),
     (clients.Receipt, receipts.Receipt, set()),
     (blocking.ColumnsReceipt, ColumnsReceipt, set()),
     (BlockingRegistry, SchemaRegistry, set()),
@@ -36,7 +39,15 @@ def shape(member):
     if isinstance(member, property):
         return "a property"
     parameters = signature(member).parameters.values()
-    return [(each.name, each.kind, each.default, str(each.annotation).replace("Write", "")) for each in parameters]
+    return [
+        (
+            each.name,
+            each.kind,
+            each.default,
+            str(each.annotation).replace("ReadK", "K").replace("ReadV", "V").removeprefix("Write"),
+        )
+        for each in parameters
+    ]
 
 
 @pytest.mark.parametrize(("plain", "trio", "only_plain"), PAIRS)
@@ -100,3 +111,11 @@ def test_every_argument_has_a_rule(kind):
     ]
     assert not lacking, "add these to client/arguments/table.py"
     assert SECURITY.keys() <= SecuritySettings.__annotations__.keys()
+
+
+def test_the_share_consumers_have_the_same_settings_and_each_argument_has_a_rule():
+    known = {*signature(client.ShareConsumer).parameters, *SecuritySettings.__annotations__}
+    assert get_annotations(ShareConsumerSettings).keys() == known - {"bootstrap", "security", "group", "topics"}
+    for name, method in methods_to_check(client.ShareConsumer):
+        for each in list(signature(method).parameters.values())[1:]:
+            assert each.kind is Parameter.VAR_KEYWORD or rule_for(name, each.name, each.annotation, SHARE_RULES), each

@@ -1,0 +1,1 @@
+"""`barnabas share`: share groups, which are work queues, and their offsets."""

@@ -1,0 +1,76 @@
+"""`barnabas share list|describe|reset-offsets|delete|delete-offsets`."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+import typer
+
+from barnabas.cli.arguments.confirmation import Yes, confirm, named
+from barnabas.cli.arguments.options import AsJson, noun
+from barnabas.cli.connection.access import Access
+from barnabas.cli.connection.session import with_admin
+from barnabas.cli.group.command import Group, Groups, reset_command
+from barnabas.cli.share.view import fetch_queues, show_list, show_queues
+from barnabas.cli.terminal.output import Done, show_outcomes
+from barnabas.operations.offset_resets import reset_share_offsets
+
+app = noun("Show and change share groups, which are work queues. `barnabas config alter group` changes their settings.")
+
+
+@app.command("list")
+def list_groups(
+    state: Annotated[list[str] | None, typer.Option(metavar="STATE", help="Stable or Empty.")] = None,
+    as_json: AsJson = False,
+    *,
+    access: Access,
+) -> None:
+    """List share groups."""
+    show_list(with_admin(access, lambda admin: admin.list_share_groups(states=state or ())), as_json=as_json)
+
+
+@app.command()
+def describe(groups: Groups, as_json: AsJson = False, *, access: Access) -> None:
+    """Show share groups with their members, start offsets and lag."""
+    show_queues(with_admin(access, lambda admin: fetch_queues(admin, groups)), as_json=as_json)
+
+
+app.command("reset-offsets", help="Reset the start offsets of a share group that has no members.")(
+    reset_command(reset_share_offsets, "start offset")
+)
+
+
+@app.command()
+def delete(groups: Groups, yes: Yes = False, as_json: AsJson = False, *, access: Access) -> None:
+    """Delete share groups that have no members."""
+    confirm(
+        access, f"Delete {named('share group', groups)}", "The start offsets and delivery counts are lost.", yes=yes
+    )
+    deleted = with_admin(access, lambda admin: admin.delete_share_groups(groups))
+    outcomes = {
+        name: error or Done(f"deleted share group {name}", {"deleted": True}) for name, error in deleted.items()
+    }
+    show_outcomes(outcomes, as_json=as_json)
+
+
+@app.command("delete-offsets")
+def delete_offsets(
+    group: Group,
+    topic: Annotated[list[str], typer.Option("--topic", metavar="TOPIC", help="Can be repeated.")],
+    yes: Yes = False,
+    as_json: AsJson = False,
+    *,
+    access: Access,
+) -> None:
+    """Make a share group that has no members forget topics."""
+    confirm(
+        access,
+        f"Delete the offsets of share group {group} for {named('topic', topic)}",
+        "The group forgets which records are done.",
+        yes=yes,
+    )
+    deleted = with_admin(access, lambda admin: admin.delete_share_group_offsets(group, topic))
+    outcomes = {
+        name: error or Done(f"deleted the offsets of {name}", {"deleted": True}) for name, error in deleted.items()
+    }
+    show_outcomes(outcomes, as_json=as_json)

@@ -1,0 +1,235 @@
+"""The share consumer against Barnabas: the checks that Apache Kafka passes too, failures, and the guide."""
+
+from __future__ import annotations
+
+import re
+import signal
+import threading
+import time
+
+import pytest
+import trio
+
+from barnabas.client import (
+    AcknowledgementFailed,
+    BrokerError,
+    ClientClosed,
+    ConfigurationError,
+    ShareConsumer,
+    blocking,
+)
+from barnabas.client.queues.taking import Taking
+from barnabas.testing import kafka
+from tests.support.client import guide, kinds
+from tests.support.client.queue_suite import CHECKS, LOCK, OVERRIDES, SHORT_LOCKS, new_queue, take
+
+pytestmark = pytest.mark.cluster
+
+SETTINGS = dict(each.split("=") for each in OVERRIDES)
+WAIT_FOR_LOCKS = ("locks_are_renewed", "a_stuck_handler_loses_its_record")
+SETUP, POOL, *EXAMPLES = sorted(
+    re.findall(r"```python\n(.*?)```", guide.GUIDE.with_name("queues.md").read_text(), re.DOTALL),
+    key=lambda example: "create_topics" not in example,
+)
+
+
+@pytest.fixture(scope="module")
+def one():
+    with kafka(overrides=SETTINGS) as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def three():
+    with kafka(brokers=3, overrides=SETTINGS) as running:
+        yield running
+
+
+def queue_of(running, records, **options):
+    return trio.run(lambda: new_queue(running.bootstrap, records, **options))
+
+
+@pytest.mark.parametrize(
+    ("kind", "name"),
+    [
+        pytest.param(kind, name, marks=[pytest.mark.long] if name in WAIT_FOR_LOCKS and kind != "trio" else [])
+        for kind in kinds.KINDS
+        for name in CHECKS
+    ],
+)
+def test_share_consumer(one, kind, name):
+    kinds.run(kind, CHECKS[name], one.bootstrap)
+
+
+@pytest.mark.parametrize("example", [POOL, *EXAMPLES], ids=range(len(EXAMPLES) + 1))
+@pytest.mark.parametrize("kind", kinds.KINDS)
+def test_the_guides_examples_finish_the_queue(one, monkeypatch, kind, example):
+    one.reset()
+    guide.run_example(SETUP, one.bootstrap, kind, own_groups=False)
+    lags, open_consumer = [], Taking.open
+
+    def stop_when_done(taking):
+        try:
+            one.wait_for_group("mailers")
+            lags.append(one.lag("mailers"))
+        finally:
+            taking.stop()
+
+    def open_and_watch(taking):
+        open_consumer(taking)
+        threading.Thread(target=stop_when_done, args=[taking]).start()
+
+    monkeypatch.setattr(Taking, "open", open_and_watch)
+    guide.run_example(example, one.bootstrap, kind, own_groups=False)
+    assert lags == [0]
+
+
+def test_the_fixture_counts_unfinished_records_and_no_markers(one):
+    named = queue_of(one, 0)
+    with blocking.Producer(one.bootstrap, transactional_id="counted") as producer, producer.transaction():
+        for _ in range(3):
+            producer.send(named["topics"][0], b"v")
+    assert one.lag(named["group"]) is None
+    with blocking.ShareConsumer(one.bootstrap, **named, prefetch=False) as queue:
+        for left in (3, 2, 1):
+            [record] = queue.read(1, 60)
+            assert one.lag(named["group"]) == left
+            queue.acknowledge(record)
+            queue.commit()
+    one.wait_for_group(named["group"])
+    one.reset()
+    with blocking.Admin(one.bootstrap) as admin:
+        assert admin.list_share_groups() == []
+
+
+@pytest.mark.parametrize("failure", [{"close": True}, {"error": "SHARE_SESSION_NOT_FOUND"}])
+async def test_a_lost_session_is_reported_and_its_records_come_again(one, failure):
+    named = await new_queue(one.bootstrap, 1)
+    async with ShareConsumer(one.bootstrap, **named, prefetch=False) as queue:
+        [record] = await take(queue, 1)
+        await trio.to_thread.run_sync(lambda: one.fail("ShareAcknowledge", **failure))
+        queue.acknowledge(record)
+        with pytest.raises(AcknowledgementFailed):
+            await queue.commit()
+        [again] = await take(queue, 1)
+        queue.acknowledge(again)
+        await queue.commit()
+    assert (again.offset, again.delivery_count) == (0, 2)
+
+
+async def test_a_fenced_member_goes_on(one):
+    named = await new_queue(one.bootstrap, 1)
+    await trio.to_thread.run_sync(lambda: one.fail("ShareGroupHeartbeat", "FENCED_MEMBER_EPOCH", times=2))
+    async with ShareConsumer(one.bootstrap, **named) as queue:
+        assert len(await take(queue, 1)) == 1
+
+
+def test_a_cluster_without_share_groups_says_so(one):
+    one.pretend("3.9")
+    try:
+        with (
+            blocking.ShareConsumer(one.bootstrap, group="g", topics="t") as queue,
+            pytest.raises(BrokerError, match="does not serve share groups"),
+        ):
+            queue.run(print, concurrency=3)
+    finally:
+        one.heal()
+
+
+def test_ctrl_c_lets_running_handlers_finish(one):
+    named = queue_of(one, 1)
+
+    def handle(record):
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+        while not queue._thread.client._acquiring.is_stopped:
+            time.sleep(0.01)
+
+    with pytest.raises(KeyboardInterrupt), blocking.ShareConsumer(one.bootstrap, **named) as queue:
+        queue.run(handle, concurrency=2)
+    assert one.lag(named["group"]) == 0
+
+
+@pytest.mark.parametrize("kind", ["trio", "asyncio"])
+def test_async_deserializers_serve_several_handlers(one, kind):
+    async def decode(data):
+        return data and int(data)
+
+    async def work():
+        values = []
+
+        async def handle(record):
+            values.append(record.value)
+            if len(values) == 30:
+                queue.stop()
+
+        named = await new_queue(one.bootstrap, 30)
+        async with kinds.ShareConsumer(
+            one.bootstrap, **named, key_deserializer=decode, value_deserializer=decode
+        ) as queue:
+            await queue.run(handle, concurrency=5)
+        return values
+
+    assert sorted(kinds.run(kind, work)) == list(range(30))
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        ({"topics": re.compile("t.*")}, "no patterns"),
+        ({"topics": []}, "topics must be"),
+        ({"group": " "}, "group is empty"),
+        ({"max_records": 0}, "at least 1"),
+        ({"max_record": 1}, "did you mean 'max_records'"),
+        ({"auto_offset_reset": "earliest"}, "share.auto.offset.reset"),
+    ],
+)
+def test_wrong_arguments_are_refused(arguments, words):
+    with pytest.raises(ConfigurationError, match=words):
+        ShareConsumer("127.0.0.1:1", **{"group": "g", "topics": "t", **arguments})
+
+
+async def test_a_closed_consumer_says_so():
+    with pytest.raises(ClientClosed):
+        await ShareConsumer("127.0.0.1:1", group="g", topics="t").read()
+
+
+@pytest.mark.long
+def test_no_record_is_lost_while_leaders_move(three):
+    named = queue_of(three, 600, partitions=3)
+    seen = []
+
+    def handle(record):
+        seen.append(int(record.value))
+
+    with blocking.ShareConsumer(three.bootstrap, **named, max_records=10) as queue:
+        for record in queue:
+            handle(record)
+            if len(seen) % 100 == 0 and len(seen) < 500:
+                three.move_leader(record.topic, record.partition)
+            if len(seen) == 500:
+                three.move_coordinator(named["group"])
+                break
+        worker = threading.Thread(target=queue.run, args=[handle])
+        worker.start()
+        try:
+            three.wait_for_group(named["group"])
+        finally:
+            queue.stop()
+            worker.join()
+    assert set(seen) == set(range(600))
+
+
+@pytest.mark.long
+def test_a_record_is_kept_while_the_login_is_renewed():
+    with kafka(secure=True, overrides=SETTINGS | {"connections.max.reauth.ms": "1500"}) as running:
+        settings = running.access.barnabas
+        running.create_topic("t")
+        with blocking.Admin(running.bootstrap, **settings) as admin:
+            admin.alter_configs("group", {"g": {"share.auto.offset.reset": "earliest", **SHORT_LOCKS}})
+        with blocking.Producer(running.bootstrap, **settings) as producer:
+            producer.send("t", b"v")
+        with blocking.ShareConsumer(running.bootstrap, group="g", topics="t", **settings) as queue:
+            [record] = queue.read(1, 60)
+            assert queue.read(1, 2 * LOCK) == []
+            queue.acknowledge(record)
+            queue.commit()
