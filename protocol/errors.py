@@ -191,13 +191,17 @@ class ErrorCode(IntEnum):
     CONTROLLER_ID_NOT_REGISTERED = 136, False, "The controller's id is not registered."
 
 
+_LONGEST_MESSAGE = 8000
+"""Characters. A message may repeat names from the request, and must still fit into a string of 32,767 bytes."""
+
+
 class WireError(Exception):
     """An error to answer a request with. `message` goes to the client; None leaves the text to the client."""
 
     def __init__(self, code: ErrorCode, message: str | None = None) -> None:
         super().__init__(code, message)
         self.code = code
-        self.message = message
+        self.message = message and message[:_LONGEST_MESSAGE]
 
     def __str__(self) -> str:
         return f"{self.code.name}: {self.message or self.code.text}"

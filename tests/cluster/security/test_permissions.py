@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Awaitable, Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -28,12 +29,15 @@ from barnabas.client import (
     NewTopic,
     Producer,
 )
+from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import AuthenticationFailed
 from barnabas.client.security import SecuritySettings
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.streams_group_heartbeat import StreamsGroupHeartbeatResponse
 from barnabas.server.authorization.setup import STANDARD
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
+from tests.support.coordinators.streams_threads import StreamThread, part, topology
 from tests.support.waiting import SECONDS, eventually
 
 USERS = ("node", "admin", "alice")
@@ -274,3 +278,27 @@ def with_limit(run: Any) -> None:
             await run()
 
     trio.run(limited)
+
+
+def test_internal_topics_of_streams_are_created_as_the_applications_user(running: Cluster, audit_file: Path) -> None:
+    create(running, "app-in")
+    thread = StreamThread("app", "m", topology(part("0", "app-in", stores=["app-changelog"])))
+
+    def beat() -> StreamsGroupHeartbeatResponse:
+        async def run() -> StreamsGroupHeartbeatResponse:
+            async with Admin(running.bootstrap, **as_user("alice")) as admin:
+                coordinator = Coordinator(admin.cluster, CoordinatorKind.GROUP, "app")
+                return await coordinator.ask(thread.request(), StreamsGroupHeartbeatResponse, lambda a: a.error_code)
+
+        with suppress(BrokerError):  # a broker may not know the group's permission yet
+            return trio.run(run)
+        return StreamsGroupHeartbeatResponse(error_code=ErrorCode.GROUP_AUTHORIZATION_FAILED)
+
+    allow(running, Acl(AclResource.GROUP, "app", ALICE, READ), Acl(AclResource.TOPIC, "app-in", ALICE, READ))
+    eventually(lambda: beat().error_code == ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+    allow(running, Acl(AclResource.TOPIC, "app-changelog", ALICE, DESCRIBE))
+    eventually(lambda: "Unauthorized to CREATE on topics app-changelog." in str(beat().status))
+    allow(running, Acl(AclResource.TOPIC, "app-changelog", ALICE, CREATE))
+    eventually(lambda: beat().active_tasks)
+    words = (ALICE, "CreateTopics", "app-changelog")
+    eventually(lambda: any(all(word in line for word in words) for line in audit_file.read_text().splitlines()))

@@ -17,12 +17,13 @@ from pathlib import Path
 
 import pytest
 
+from barnabas.client.blocking import Consumer
 from barnabas.testing.processes import Cluster
 from tests.interop.clients import builds
 from tests.interop.clients.test_client_transactions import killed_broker, leader_for
 from tests.support.kafka.tools import Tools
-from tests.support.waiting import eventually
-from tests.support.workloads.processing import read_committed, rounds
+from tests.support.waiting import SECONDS, eventually
+from tests.support.workloads.processing import rounds
 from tests.support.workloads.producer import Load, create_topic, leader_of, wait_for_isr
 
 pytestmark = pytest.mark.cluster
@@ -96,7 +97,7 @@ class Application:
     def counted(self) -> Counter[bytes]:
         """How often each digit was counted. No count is ever left out or repeated."""
         counts: Counter[bytes] = Counter()
-        for value in itertools.chain(*read_committed(self._bootstrap, TARGET, PARTITIONS).values()):
+        for value in self._read(TARGET):
             digit, count = value.split()
             counts[digit] += 1
             assert int(count) == counts[digit], f"{value!r} follows a count of {counts[digit] - 1}"
@@ -108,8 +109,12 @@ class Application:
         eventually(lambda: self.is_settled() and self.counted() >= wanted, "the input is counted", pause=0.2)
 
     def wanted(self) -> Counter[bytes]:
-        values = itertools.chain(*read_committed(self._bootstrap, SOURCE, PARTITIONS).values())
-        return Counter(value[-1:] for value in values)
+        return Counter(value[-1:] for value in self._read(SOURCE))
+
+    def _read(self, topic: str) -> list[bytes]:
+        with Consumer(self._bootstrap, isolation_level="read_committed", request_timeout=SECONDS) as consumer:
+            consumer.assign({(topic, index): "earliest" for index in range(PARTITIONS)}, stop_at_end=True)
+            return [bytes(record.value or b"") for record in consumer]
 
 
 @pytest.fixture

@@ -133,7 +133,7 @@ class _Application:
         answer = await _ask(coordinator, thread.request())
         if answer is None and thread.epoch == 0:
             return False
-        if answer is not None and not self.is_calm and rng.random() < 0.1:
+        if answer is not None and answer.active_tasks is not None and rng.random() < 0.25:
             answer = None
         thread.hear(answer)
         if answer is not None and not answer.error_code:
