@@ -6,11 +6,20 @@ from barnabas.operations.balance.load import ClusterLoad
 from barnabas.operations.balance.moves import carry_out
 from barnabas.operations.balance.planning import Share, left_alone, look_at_idle, plan_for, plan_to_fill, shares
 from barnabas.operations.cordon import cordon, is_cordoned, uncordon
+from barnabas.operations.dead_letters.replay import Replay, replay_dead_letters, replay_targets
+from barnabas.operations.dead_letters.survey import DeadLetterCause, DeadLetterSurvey, survey_dead_letters
 from barnabas.operations.doctor.causes import Cause
 from barnabas.operations.doctor.diagnosis import Diagnosis, diagnose
 from barnabas.operations.doctor.finding import Finding, Severity
 from barnabas.operations.drain import Drained, drain, undo_drain
-from barnabas.operations.errors import InvalidInput, MovesInProgress, NothingCommitted, OperationError, TooFewBrokers
+from barnabas.operations.errors import (
+    InvalidInput,
+    MovesInProgress,
+    NothingCommitted,
+    NoWayBack,
+    OperationError,
+    TooFewBrokers,
+)
 from barnabas.operations.events import LeftMoving, Notice, Progress
 from barnabas.operations.offset_resets import OffsetChange, Target, reset_offsets, reset_share_offsets
 from barnabas.operations.reassignment.moves import (
@@ -30,6 +39,8 @@ __all__ = [
     "Backup",
     "Cause",
     "ClusterLoad",
+    "DeadLetterCause",
+    "DeadLetterSurvey",
     "Diagnosis",
     "Drained",
     "Finding",
@@ -38,12 +49,14 @@ __all__ = [
     "Movement",
     "Movements",
     "MovesInProgress",
+    "NoWayBack",
     "NothingCommitted",
     "Notice",
     "OffsetChange",
     "OperationError",
     "Progress",
     "Proposal",
+    "Replay",
     "Restore",
     "Severity",
     "Share",
@@ -69,10 +82,13 @@ __all__ = [
     "prepare_restore",
     "read_plan",
     "read_plan_with_directories",
+    "replay_dead_letters",
+    "replay_targets",
     "reset_offsets",
     "reset_share_offsets",
     "save_plan",
     "shares",
+    "survey_dead_letters",
     "uncordon",
     "undo_drain",
     "verify_plan",

@@ -23,6 +23,8 @@ _PLURALS: Final[Mapping[str, str]] = {
     "shares": "share",
     "share-group": "share",
     "share-groups": "share",
+    "dead-letter": "dead-letters",
+    "dlq": "dead-letters",
     "transactions": "transaction",
     "configs": "config",
     "clusters": "cluster",

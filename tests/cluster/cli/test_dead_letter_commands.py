@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 
 import pytest
 
@@ -10,6 +11,8 @@ import barnabas.testing
 from barnabas.client import DeadLetters, NewTopic
 from barnabas.client.blocking import Admin, Consumer, Producer
 from tests.support.cli.command_harness import run_here
+from tests.support.client.guide import GUIDE, run_example
+from tests.support.client.kinds import KINDS
 
 pytestmark = pytest.mark.cluster
 
@@ -110,3 +113,11 @@ def test_a_share_groups_letters_point_to_records(bootstrap, topic):
     assert counts(bootstrap, f"{topic}.dead") == {"Rejected.": 3}
     assert facts(bootstrap, f"replay {topic}.dead") == {"sent": {topic: 1}, "gone": 2, "dry_run": False}
     assert read(bootstrap, topic, start="earliest") == [(1, b"k", b"kept", [("own", b"1")])] * 2
+
+
+def test_the_guides_example(bootstrap, capsys):
+    [example] = re.findall(r"```python\n(.*?)```", GUIDE.with_name("dead-letters.md").read_text(), re.DOTALL)
+    for kind in KINDS:
+        run_example(example.replace('"payments', f'"payments-{kind}'), bootstrap, kind)
+        assert re.findall("booked .*", capsys.readouterr().out) == ["booked 3", "booked 7"]
+        assert counts(bootstrap, f"payments-{kind}.dead") == {"KeyError": 1, "json.decoder.JSONDecodeError": 1}

@@ -22,6 +22,7 @@ from barnabas.client.errors import BrokerError, ConfigurationError
 from barnabas.client.groups.committed import CommitFailed, OffsetAndMetadata
 from barnabas.client.producer.transactions import ProducerFenced, TransactionAborted
 from barnabas.protocol.errors import ErrorCode
+from tests.support.client import dead_letter_suite
 from tests.support.client.kinds import Admin, Cluster, Consumer, Producer
 
 Check = Callable[[str], Awaitable[None]]
@@ -474,6 +475,7 @@ def checks() -> dict[str, Check]:
         "refused records": check_records_are_refused_one_by_one,
         "cancelled calls": check_what_is_cancelled_is_neither_lost_nor_doubled,
         "refusals": check_what_does_not_fit_is_refused,
+        **dead_letter_suite.CHECKS,
     }
     protocols: tuple[GroupProtocol, ...] = ("classic", "consumer")
     for protocol in protocols:
