@@ -44,7 +44,7 @@ def shape(member):
             each.name,
             each.kind,
             each.default,
-            str(each.annotation).replace("ReadK", "K").replace("ReadV", "V").removeprefix("Write"),
+            str(each.annotation).replace("ReadK", "K").replace("ReadV", "V").replace("Write", ""),
         )
         for each in parameters
     ]
