@@ -49,7 +49,7 @@ def odd_ones_fail(value):
     return 1 // (int(value) % 2 - 1)
 
 
-@pytest.mark.parametrize("deserializer", [None])
+@pytest.mark.parametrize("deserializer", [None, odd_ones_fail])
 @pytest.mark.parametrize("take", [one, Consumer.next_batch, lambda consumer: consumer.read(2)], ids=range(3))
 def test_a_read_that_is_cancelled_in_any_turn_loses_nothing(bootstrap, take, deserializer):
     async def main():

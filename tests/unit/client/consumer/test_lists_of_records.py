@@ -128,3 +128,18 @@ async def test_records_after_one_that_cannot_be_decoded_follow_it(
                 break
             values += [record.value for record in records]
     assert values == [0, 1, 2, 3, -4, *range(5, 15)]
+
+
+async def test_an_undecodable_record_at_the_start_of_a_batch_does_not_hide_the_rest(brokers: FakeCluster) -> None:
+    fill(brokers.topics["t"][0], 0, 6, batch=3)
+    await brokers.start()
+    async with (
+        Cluster(brokers.bootstrap, network=brokers.network) as cluster,
+        Consumer(cluster, value_deserializer=lambda value: 1 / (int(value) - 3)) as consumer,
+    ):
+        await consumer.assign({("t", 0): 0})
+        assert [record.offset for record in await consumer.read(3)] == [0, 1, 2]
+        with pytest.raises(UndecodableRecord):
+            await consumer.read(3)
+        assert consumer.consumed(with_record_in_hand=False) == {("t", 0): 3}
+        assert [record.offset for record in await consumer.read(3)] == [4, 5]
