@@ -3,6 +3,7 @@
 import pytest
 
 from tests.simulation.client.conversation import run_client_seed
+from tests.simulation.client.dead_letters import run_dead_letter_seed
 
 pytestmark = pytest.mark.long
 
@@ -10,3 +11,8 @@ pytestmark = pytest.mark.long
 @pytest.mark.parametrize("seed", [2, 3, 5, 6])
 def test_clients_keep_their_promises(seed):
     run_client_seed(seed)
+
+
+@pytest.mark.parametrize("seed", [1, 2])
+def test_no_record_is_committed_before_its_dead_letter(seed):
+    run_dead_letter_seed(seed)
