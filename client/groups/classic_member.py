@@ -293,7 +293,7 @@ class ClassicMember(ClassicCore):
         try:
             assigned = [decode_assignment(member.member_assignment) for member in group.members]
         except MalformedMessage:
-            return False  # these members use another kind of client, which handles this itself
+            return False  # the counts stay unknown, so `described` starts a rebalance
         self._counts = dict(Counter(topic for places in assigned for topic, _ in places))
         return False
 
@@ -323,9 +323,7 @@ class ClassicMember(ClassicCore):
                 assigned = ASSIGNORS[self._protocol](self._members, counts)
                 self._to_sync = {member_id: encode_assignment(places) for member_id, places in assigned.items()}
                 self._stage = Stage.SYNC
-        elif self._returned_to_lead:
-            self._counts = counts
-        elif self._stage is Stage.STABLE and any(self._counts.get(name) != count for name, count in counts.items()):
+        elif self._stage is Stage.STABLE and not self._returned_to_lead and not counts.items() <= self._counts.items():
             self._join_again = True
 
     def fenced(self, error: ClientError, now: float) -> None:

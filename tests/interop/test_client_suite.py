@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.client import kinds
+from tests.support.client import group_suite, kinds
 from tests.support.client.suite import checks
 from tests.support.kafka.apache_kafka import ApacheKafka
 
@@ -15,3 +15,8 @@ CHECKS = checks()
 @pytest.mark.parametrize("kind", ["trio", "asyncio", pytest.param("blocking", marks=pytest.mark.proof)])
 def test_client(kafka_of_one: ApacheKafka, kind: str, name: str) -> None:
     kinds.run(kind, CHECKS[name], kafka_of_one.bootstrap)
+
+
+@pytest.mark.parametrize("name", group_suite.checks())
+def test_groups(kafka_of_one: ApacheKafka, name: str) -> None:
+    kinds.run("trio", group_suite.checks()[name], kafka_of_one.bootstrap)

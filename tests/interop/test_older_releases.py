@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.client import asyncio_page
+from tests.support.client import asyncio_page, group_suite, kinds
 from tests.support.client.guide import EXAMPLES, GIVEN, run_example
 from tests.support.client.kinds import KINDS
 from tests.support.kafka import apache_kafka
@@ -36,3 +36,13 @@ def test_the_examples_for_asyncio_work(bootstrap: str, capsys: pytest.CaptureFix
     page = asyncio_page
     page.run(bootstrap, page.FIRST, page.CALLBACKS, page.WITH_AIOKAFKA, page.MOVED)
     assert capsys.readouterr().out.splitlines() == ["b'hello, Ada'", "the group has committed {}", "[3, 4]", "[3, 4]"]
+
+
+@pytest.mark.parametrize("name", [name for name in group_suite.checks() if not name.startswith("consumer")])
+def test_classic_groups(bootstrap: str, name: str) -> None:
+    kinds.run("trio", group_suite.checks()[name], bootstrap)
+
+
+def test_the_examples_for_groups_work(bootstrap: str) -> None:
+    for example in group_suite.EXAMPLES:
+        run_example(example, bootstrap)

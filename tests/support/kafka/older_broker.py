@@ -25,6 +25,8 @@ SETTINGS = {
     "transaction.state.log.num.partitions": 4,
     "group.initial.rebalance.delay.ms": 0,
 }
+ZOOKEEPER = "clientPortAddress=127.0.0.1\nadmin.enableServer=false\n"
+"""By default it listens on all interfaces."""
 
 
 def has_quorum(release: str) -> bool:
@@ -63,7 +65,9 @@ def kafka_of_release(release: str) -> Iterator[str]:
             }
         else:
             settings |= {"broker.id": 1, "zookeeper.connect": f"127.0.0.1:{port + 2}"}
-            start("org.apache.zookeeper.server.ZooKeeperServerMain", str(port + 2), f"{home}/zookeeper")
+            zookeeper = Path(home, "zookeeper.properties")
+            zookeeper.write_text(f"{ZOOKEEPER}clientPort={port + 2}\ndataDir={home}/zookeeper\n")
+            start("org.apache.zookeeper.server.ZooKeeperServerMain", str(zookeeper))
         file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
         if has_quorum(release):
             format_ = run("kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", str(file))

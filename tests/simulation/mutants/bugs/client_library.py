@@ -58,6 +58,11 @@ def _take_it_as_it_is(member: Any, *_: object) -> bool:
     return False
 
 
+def _trust_the_first_look(original: Callable[..., None], member: Any, topics: Any, now: float) -> None:
+    member._counts = {name: topic.partitions for name, topic in topics.items()} | member._counts
+    original(member, topics, now)
+
+
 def _bug(name: str, *patches: Patch, seed: int = 1) -> Mutant:
     return Mutant(name, patches, seed=seed, alone=run_client_seed, is_slow=True)
 
@@ -94,6 +99,7 @@ MUTANTS: Final = (
     _bug(
         "a static leader does not look what was added while it was away",
         Patch(ClassicMember, "_compare", _take_it_as_it_is),
+        wrapped(ClassicMember, "described", _trust_the_first_look),
         seed=8,
     ),
     _bug("throttle times are ignored", Patch(connection, "_LONGEST_PAUSE", 0.0)),

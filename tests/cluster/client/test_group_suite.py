@@ -1,0 +1,26 @@
+"""Subscriptions, assignors and other protocol types against Barnabas. `tests/interop` runs them with Apache Kafka."""
+
+from __future__ import annotations
+
+import pytest
+
+from barnabas.testing import embedded
+from tests.support.client import kinds
+from tests.support.client.group_suite import checks
+
+pytestmark = pytest.mark.cluster
+
+CHECKS = checks()
+QUICK_HEARTBEATS = {"group.consumer.min.heartbeat.interval.ms": 100, "group.consumer.heartbeat.interval.ms": 200}
+
+
+@pytest.fixture(scope="module")
+def bootstrap():
+    with embedded(overrides=QUICK_HEARTBEATS) as running:
+        yield running
+
+
+@pytest.mark.parametrize("name", CHECKS)
+@pytest.mark.parametrize("kind", ["trio", *(pytest.param(each, marks=pytest.mark.long) for each in kinds.KINDS[1:])])
+def test_groups(bootstrap, kind, name):
+    kinds.run(kind, CHECKS[name], bootstrap)
