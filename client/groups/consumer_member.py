@@ -80,6 +80,8 @@ class ConsumerMember:
         self._asks_for_target = False
         """Whether the open heartbeat is a full one, and was made after the last change of the topics."""
         self._dropped: frozenset[Place] = frozenset()
+        self._owes_report = False
+        """The coordinator took partitions away. It waits for a report even if the member no longer had them."""
         self._told_owned: frozenset[Place] | None = None
         self._told_topics: frozenset[str] | None = None
         self._changing = False
@@ -216,7 +218,7 @@ class ConsumerMember:
         return any(topic_id not in self._names for topic_id in self._target)
 
     def _has_news(self) -> bool:
-        return self._epoch > 0 and not self._changing and self._told_owned != self._owned
+        return self._epoch > 0 and not self._changing and (self._owes_report or self._told_owned != self._owned)
 
     def _heartbeat(self) -> ConsumerGroupHeartbeatRequest:
         """The next heartbeat. It normally has only the fields that have changed.
@@ -229,11 +231,12 @@ class ConsumerMember:
             self._told_owned = None
         says_all = self._told_owned is None
         topics = self._topics if says_all or self._told_topics != self._topics else None
-        owned = None if self._changing or self._told_owned == self._owned else self._owned
+        is_known = self._told_owned == self._owned and not self._owes_report
+        owned = None if self._changing or is_known else self._owned
         self._told_topics = self._topics
         self._asks_for_target = says_all and owned is not None
         if owned is not None:
-            self._told_owned = owned
+            self._told_owned, self._owes_report = owned, False
         return ConsumerGroupHeartbeatRequest(
             group_id=config.group,
             member_id=self._member_id,
@@ -273,7 +276,9 @@ class ConsumerMember:
         if self._asks_for_target:
             self._target_is_old = False
         if response.assignment is not None:
-            self._target = {part.topic_id: frozenset(part.partitions) for part in response.assignment.topic_partitions}
+            target = {part.topic_id: frozenset(part.partitions) for part in response.assignment.topic_partitions}
+            self._owes_report |= any(had.difference(target.get(key, ())) for key, had in self._target.items())
+            self._target = target
             self._describe_at = now
         return False
 

@@ -6,7 +6,8 @@ import pytest
 
 from barnabas.testing import embedded
 from tests.support.client import kinds
-from tests.support.client.group_suite import checks
+from tests.support.client.group_suite import EXAMPLES, checks
+from tests.support.client.guide import GIVEN, run_example
 
 pytestmark = pytest.mark.cluster
 
@@ -17,6 +18,8 @@ QUICK_HEARTBEATS = {"group.consumer.min.heartbeat.interval.ms": 100, "group.cons
 @pytest.fixture(scope="module")
 def bootstrap():
     with embedded(overrides=QUICK_HEARTBEATS) as running:
+        for example in GIVEN:
+            run_example(example, running)
         yield running
 
 
@@ -24,3 +27,9 @@ def bootstrap():
 @pytest.mark.parametrize("kind", ["trio", *(pytest.param(each, marks=pytest.mark.long) for each in kinds.KINDS[1:])])
 def test_groups(bootstrap, kind, name):
     kinds.run(kind, CHECKS[name], bootstrap)
+
+
+@pytest.mark.parametrize("example", EXAMPLES, ids=range(len(EXAMPLES)))
+@pytest.mark.parametrize("kind", kinds.KINDS)
+def test_the_examples_work(bootstrap, kind, example):
+    run_example(example, bootstrap, kind)

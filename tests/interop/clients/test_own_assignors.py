@@ -28,7 +28,9 @@ class KeepsTheLast(Assignor):
     def assign(self, members, partitions):
         places = [(topic, number) for topic, count in partitions.items() for number in range(count)]
         shares = {member.member_id: places[-1:] if member.rack == "ours" else places[:-1] for member in members}
-        return {each: MemberAssignment(share if len(members) > 1 else places, b"ours") for each, share in shares.items()}
+        return {
+            each: MemberAssignment(share if len(members) > 1 else places, b"ours") for each, share in shares.items()
+        }
 
     def on_assignment(self, assignment, generation):
         self.user_data_heard.append(assignment.user_data)
@@ -38,7 +40,11 @@ class KeepsTheLast(Assignor):
     ("client", "protocol"),
     [
         pytest.param(BY_NAME[name], protocol, id=f"{name}-{protocol}")
-        for name, protocol in (("java", "cooperative"), ("confluent-kafka", "cooperative"), ("confluent-kafka", "eager"))
+        for name, protocol in (
+            ("java", "cooperative"),
+            ("confluent-kafka", "cooperative"),
+            ("confluent-kafka", "eager"),
+        )
     ],
     indirect=["client"],
 )

@@ -145,6 +145,11 @@ class Subscriber:
         self.assignor.wish += 1
         self._consumer.enforce_rebalance()
 
+    def flicker(self):
+        """Drop all topics and take them back at once."""
+        self._consumer.unsubscribe()
+        self._consumer.subscribe(self.topics)
+
     def _subscribe(self):
         names = self._rng.sample(TOPICS, self._rng.randint(1, len(TOPICS)))
         self.topics = frozenset(names)
@@ -205,15 +210,18 @@ class Subscribers:
             for subscriber in self._subscribers:
                 nursery.start_soon(subscriber.run, cluster)
             async with trio.open_nursery() as busy:
-                busy.start_soon(self._write, client)
+                busy.start_soon(self._write, client, SECONDS)
                 if not self.is_calm:
                     busy.start_soon(partial(trouble, cluster, self._rng, seconds=SECONDS, longest=2.0))
             self.is_ending = True
+            if (last := self._rng.choice(self._subscribers)).topics:
+                last.flicker()
+            await self._write(client, 2.0)
             await settle(self._what_is_wrong, SESSION / 2 if self.is_calm else 3 * SESSION)
             nursery.cancel_scope.cancel()
 
-    async def _write(self, client):
-        end = trio.current_time() + SECONDS
+    async def _write(self, client, seconds):
+        end = trio.current_time() + seconds
         async with Producer(client) as producer:
             while trio.current_time() < end:
                 topic, number = place = self._rng.choice(PLACES)

@@ -72,8 +72,9 @@ class Worker:
                 if not self._story.is_ending:
                     self.wish += 1
                     self.membership.rejoin()
-        except AssignorFailed as error:
-            assert self._has_erred, f"a sound worker has failed: {error}"
+        except AssignorFailed:
+            if not self._has_erred:
+                raise
 
     async def _protocols(self):
         metadata = json.dumps({"jobs": sorted(self.jobs), "wish": self.wish}).encode()

@@ -15,11 +15,14 @@ import pytest
 
 from barnabas.client import Assignor, AssignorFailed, BrokerError, MemberAssignment, TimedOut
 from barnabas.protocol.errors import ErrorCode
+from tests.support.client.guide import GUIDE
 from tests.support.client.kinds import Admin, Consumer, of_this_kind
 from tests.support.client.suite import PATIENCE, new_topic, unique
 from tests.support.waiting import eventually
 
 GroupMembership = of_this_kind("GroupMembership")
+EXAMPLES = re.findall(r"```python\n(.*?)```", GUIDE.with_name("groups.md").read_text(), re.DOTALL)
+"""They read what the first examples of the client's guide write."""
 QUICK = {"auto_offset_reset": "earliest", "heartbeat_interval": 0.1, "auto_commit_interval": 3600}
 
 
@@ -59,7 +62,7 @@ async def reading(bootstrap, **settings):
 
     async def read():
         async for record in consumer:
-            records.append(record)  # noqa: PERF401 - the list is watched while it grows
+            records.append(record)
 
     async with (
         Consumer(bootstrap, **QUICK, **calls.settings, **settings) as consumer,

@@ -51,13 +51,30 @@ def _of_workers(name: str, *patches: Patch, seed: int = 1) -> Mutant:
 MUTANTS: Final = (
     _of_consumers("records of a dropped topic come until the rebalance", Patch(BatchInHand, "stop", nothing)),
     _of_consumers("a topic that is dropped and added at once stays paused", Patch(ConsumerMember, "drop", nothing)),
-    _of_consumers("a member takes back what it dropped, by an old assignment", Patch(ConsumerMember, "_distrust_target", nothing)),
-    _of_consumers("a member that has unsubscribed stays in its group", Patch(ConsumerMember, "_resign", lambda _: Wait(inf))),
+    _of_consumers(
+        "a member takes back what it dropped, by an old assignment", Patch(ConsumerMember, "_distrust_target", nothing)
+    ),
+    _of_consumers(
+        "a member that has unsubscribed stays in its group", Patch(ConsumerMember, "_resign", lambda _: Wait(inf))
+    ),
     _of_consumers("an assignor may give a partition to two members", Patch(assignor_runner, "_owners", lambda *_: {})),
-    _of_consumers("an own assignor moves what is still owned", Patch(assignor_runner, "hold_back", lambda given, _: given)),
-    _of_consumers("a wish for a rebalance is lost while an assignor is asked", wrapped(ClassicMember, "got_user_data", _forget_the_wish)),
-    _of_workers("a leader that has failed stays in its group", Patch(ClassicCore, "_leave_and_fail", lambda _, error: Fail(error))),
+    _of_consumers(
+        "an own assignor moves what is still owned", Patch(assignor_runner, "hold_back", lambda given, _: given)
+    ),
+    _of_consumers(
+        "a wish for a rebalance is lost while an assignor is asked",
+        wrapped(ClassicMember, "got_user_data", _forget_the_wish),
+    ),
+    _of_workers(
+        "a leader that has failed stays in its group",
+        Patch(ClassicCore, "_leave_and_fail", lambda _, error: Fail(error)),
+    ),
     _of_workers("a worker that is cut off keeps its jobs", Patch(OpaqueMember, "_check_session", nothing)),
-    _of_workers("a worker sends no heartbeats while it waits for others", wrapped(OpaqueMember, "next", _no_heartbeat_beside_a_join)),
-    _of_workers("a worker counts its session from a late answer", wrapped(OpaqueMember, "answered", _session_from_the_answer)),
+    _of_workers(
+        "a worker sends no heartbeats while it waits for others",
+        wrapped(OpaqueMember, "next", _no_heartbeat_beside_a_join),
+    ),
+    _of_workers(
+        "a worker counts its session from a late answer", wrapped(OpaqueMember, "answered", _session_from_the_answer)
+    ),
 )

@@ -175,3 +175,25 @@ def test_leaving_is_for_good_or_for_a_while() -> None:
     leaves = joined().leave(), joined(instance_id="i").leave()
     assert [leave and leave.member_epoch for leave in leaves] == [-1, -2]
     assert make().leave() is None
+
+
+def test_after_a_change_of_topics_an_old_assignment_is_not_taken_again() -> None:
+    member = joined()
+    member.subscribe(frozenset({"u"}), 1.0)
+    assert member.next(1.0) == Revoke(HALF)
+    member.revoked(HALF, 1.0)
+    member.lost(due(member, 1.0), 1.0)  # the coordinator may have given them to another member
+    member.subscribe(frozenset({"t"}), 2.0)
+    assert owned_in(beat(member, 2.0, epoch=2, places=REST)) == frozenset()
+    assert member.next(2.0) == Assign(REST)
+
+
+def test_it_reports_again_when_the_coordinator_takes_what_it_has_already_dropped() -> None:
+    member = joined()
+    member.subscribe(frozenset({"u"}), 1.0)
+    assert member.next(1.0) == Revoke(HALF)
+    member.revoked(HALF, 1.0)
+    beat(member, 1.0, places=HALF)  # the coordinator computes the new assignment later
+    assert owned_in(beat(member, 6.0, places=frozenset())) is None
+    assert owned_in(beat(member, 6.0, epoch=2)) == frozenset()
+    assert member.next(6.0) == Wait(11.0)

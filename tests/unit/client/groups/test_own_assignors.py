@@ -42,6 +42,10 @@ async def brokers(nursery):
     return brokers
 
 
+async def hang(members, partitions):
+    await trio.sleep_forever()
+
+
 def returning(result):
     return {"assign": lambda *_: result}
 
@@ -58,7 +62,7 @@ def returning(result):
         (returning({ME: [0, 1]}), "the partitions of member-0 must be a topic and a partition"),
         (returning({ME: MemberAssignment([], "text")}), "the user data of member-0 must be bytes"),
         ({"assign": lambda *_: 1 / 0}, r"assign\(\) of the assignor 'scripted' raised ZeroDivisionError"),
-        ({"assign": lambda *_: trio.sleep_forever()}, "took longer than the 30 s that a rebalance may take"),
+        ({"assign": hang}, "took longer than the 30 s that a rebalance may take"),
         ({"on_assignment": lambda *_: 1 / 0}, r"on_assignment\(\) of the assignor 'scripted' raised"),
     ],
 )
