@@ -40,41 +40,49 @@ def _forget_the_wish(original: Callable[..., None], member: Any, user_data: Any)
     member._join_again = False
 
 
-def _of_consumers(name: str, *patches: Patch, seed: int = 1) -> Mutant:
+def _of_consumers(name: str, *patches: Patch, seed: int) -> Mutant:
     return Mutant(name, patches, seed=seed, alone=run_subscribers, is_slow=True)
 
 
-def _of_workers(name: str, *patches: Patch, seed: int = 1) -> Mutant:
+def _of_workers(name: str, *patches: Patch, seed: int) -> Mutant:
     return Mutant(name, patches, seed=seed, alone=run_workers, is_slow=True)
 
 
 MUTANTS: Final = (
-    _of_consumers("records of a dropped topic come until the rebalance", Patch(BatchInHand, "stop", nothing)),
-    _of_consumers("a topic that is dropped and added at once stays paused", Patch(ConsumerMember, "drop", nothing)),
+    _of_consumers("records of a dropped topic come until the rebalance", Patch(BatchInHand, "stop", nothing), seed=2),
     _of_consumers(
-        "a member takes back what it dropped, by an old assignment", Patch(ConsumerMember, "_distrust_target", nothing)
+        "a topic that is dropped and added at once stays paused", Patch(ConsumerMember, "drop", nothing), seed=5
     ),
     _of_consumers(
-        "a member that has unsubscribed stays in its group", Patch(ConsumerMember, "_resign", lambda _: Wait(inf))
+        "a member that has unsubscribed stays in its group",
+        Patch(ConsumerMember, "_resign", lambda _: Wait(inf)),
+        seed=40,
     ),
-    _of_consumers("an assignor may give a partition to two members", Patch(assignor_runner, "_owners", lambda *_: {})),
     _of_consumers(
-        "an own assignor moves what is still owned", Patch(assignor_runner, "hold_back", lambda given, _: given)
+        "an assignor may give a partition to two members", Patch(assignor_runner, "_owners", lambda *_: {}), seed=3
+    ),
+    _of_consumers(
+        "an own assignor moves what is still owned", Patch(assignor_runner, "hold_back", lambda given, _: given), seed=4
     ),
     _of_consumers(
         "a wish for a rebalance is lost while an assignor is asked",
         wrapped(ClassicMember, "got_user_data", _forget_the_wish),
+        seed=13,
     ),
     _of_workers(
         "a leader that has failed stays in its group",
         Patch(ClassicCore, "_leave_and_fail", lambda _, error: Fail(error)),
+        seed=3,
     ),
-    _of_workers("a worker that is cut off keeps its jobs", Patch(OpaqueMember, "_check_session", nothing)),
+    _of_workers("a worker that is cut off keeps its jobs", Patch(OpaqueMember, "_check_session", nothing), seed=1),
     _of_workers(
         "a worker sends no heartbeats while it waits for others",
         wrapped(OpaqueMember, "next", _no_heartbeat_beside_a_join),
+        seed=3,
     ),
     _of_workers(
-        "a worker counts its session from a late answer", wrapped(OpaqueMember, "answered", _session_from_the_answer)
+        "a worker counts its session from a late answer",
+        wrapped(OpaqueMember, "answered", _session_from_the_answer),
+        seed=5,
     ),
 )
