@@ -55,8 +55,9 @@ barnabas config alter group billing --set consumer.session.timeout.ms=60000
 ```
 
 If a group does not set a value, the [node setting](node-settings.md) in the last column applies. The settings mean the
-same as in Apache Kafka. They apply to groups of the new protocol (KIP-848). Members of a classic group choose their own
-timeouts."""
+same as in Apache Kafka. `consumer.*` applies to groups of the new protocol (KIP-848), `share.*` and
+`errors.deadletterqueue.*` to share groups, and `streams.*` to streams groups. Members of a classic group choose their
+own timeouts."""
 
 
 def node_page() -> str:
@@ -103,17 +104,12 @@ def topic_page() -> str:
 def group_page() -> str:
     configs = group_configs()
     facts = {name: _facts(name, each.type, each.default, _legal_for_group(each)) for name, each in configs.items()}
-    rows = [
-        [*facts[name], _names([each.synonym] if each.synonym else [])]
-        for name, each in configs.items()
-        if without_effect.of_group(name) is None
-    ]
+    rows = [[*facts[name], _names([each.synonym] if each.synonym else [])] for name, each in configs.items()]
     return markdown.page(
         "Settings of groups",
         "the definitions in `metadata/schema/`",
         _OF_GROUPS,
         markdown.table([*_FACTS, "node setting"], rows),
-        *_without_effect(facts, without_effect.of_group),
     )
 
 

@@ -45,7 +45,6 @@ OF_TOPICS: Final[Mapping[str, tuple[str, ...]]] = {
     f"{_NO_TIERED_STORAGE}, and refuses `true`": ("remote.storage.enable",),
     _NO_TIERED_STORAGE: ("local.retention.*", "remote.*"),
 }
-OF_GROUPS: Final[Mapping[str, tuple[str, ...]]] = {}
 
 ONLY_AT_START: Final = frozenset({"num.recovery.threads.per.data.dir"})
 """A running broker accepts a change of these without effect, but it does read them from its file."""
@@ -60,11 +59,6 @@ def of_topic(name: str) -> str | None:
     """Why this setting of a topic has no effect. None if it has one."""
     synonyms = topic_configs()[name].synonyms
     return _reason(name, OF_TOPICS) or (of_node(synonyms[0][0]) if synonyms else None)
-
-
-def of_group(name: str) -> str | None:
-    """Why this setting of a group has no effect. None if it has one."""
-    return _reason(name, OF_GROUPS)
 
 
 def _reason(name: str, reasons: Mapping[str, tuple[str, ...]]) -> str | None:

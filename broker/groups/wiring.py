@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 import trio
@@ -11,7 +12,7 @@ from barnabas.broker.coordinators.coordinators import Coordinators
 from barnabas.broker.coordinators.kinds import group_kind
 from barnabas.broker.coordinators.settings import check_assignment_interval
 from barnabas.broker.coordinators.statistics import GroupStatistics, add_group_metrics
-from barnabas.broker.groups.lag import GroupLags
+from barnabas.broker.groups.lag import GroupLags, add_lag_metrics, consumer_lags, share_lags
 from barnabas.broker.groups.share_offsets import ShareOffsets
 from barnabas.broker.reconfiguration import (
     ASSIGNMENT_INTERVAL,
@@ -34,16 +35,19 @@ def wire_groups(context: BrokerContext) -> Coordinators[GroupCoordinator]:
     for name in (ASSIGNMENT_INTERVAL, SHARE_ASSIGNMENT_INTERVAL, STREAMS_ASSIGNMENT_INTERVAL):
         context.changeable.add(named(name), check_assignment_interval)
     add_group_metrics(context.metrics, groups, statistics)
-
-    most = context.settings.int("barnabas.metrics.max.group.lags")
-    lags = GroupLags(groups, context.cache, context.channels_to_brokers("lags"), trio.current_time, most)
-    context.while_serving(lags.run)
-    lags.add_to(context.metrics)
     return groups
 
 
-def wire_share_offsets(
+def wire_offsets_and_lags(
     context: BrokerContext, groups: Coordinators[GroupCoordinator], states: ShareStates
 ) -> ShareOffsets:
-    """Returns the part that connects share groups with their state."""
-    return ShareOffsets(groups, states, context.image, context.channels_to_brokers("share-lags"), context.spawn)
+    """Returns the part that connects share groups with their state. The lags of all groups go to `/metrics`."""
+    peers = context.channels_to_brokers("lags")
+    offsets = ShareOffsets(groups, states, context.image, peers, context.spawn)
+    most = context.settings.int("barnabas.metrics.max.group.lags")
+    of_consumers = GroupLags(partial(consumer_lags, groups, context.cache, peers), trio.current_time, most)
+    of_share_groups = GroupLags(partial(share_lags, groups, context.cache, offsets), trio.current_time, most)
+    context.while_serving(of_consumers.run)
+    context.while_serving(of_share_groups.run)
+    add_lag_metrics(context.metrics, of_consumers, of_share_groups)
+    return offsets

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
     from barnabas.broker.coordinators.share_states import ShareStates
     from barnabas.broker.shares.shares import Shares
+    from barnabas.replicated.share_state.values import ShareKey
     from barnabas.server.monitoring.metrics import Metrics
     from barnabas.server.settings.settings import Settings
 
@@ -38,6 +39,11 @@ class ShareDelivery:
             make: type[Shares] = import_late("barnabas.broker.shares.shares").Shares
             self._shares = make(self._context, self._states, self._forwarder, self._statistics)
         return self._shares
+
+    def in_flight(self, key: ShareKey) -> int:
+        """The records that members hold in this partition. 0 if another broker leads it."""
+        share = None if self._shares is None else self._shares.partitions.get(key)
+        return 0 if share is None or share.ledger is None else share.ledger.locked
 
     def _add_metrics(self, metrics: Metrics) -> None:
         counts = self._statistics

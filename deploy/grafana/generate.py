@@ -141,6 +141,33 @@ GROUPS: Sequence[Panel] = (
         {"commits": "sum(rate(barnabas_group_offset_commits_total[$__rate_interval]))"},
     ),
 )
+QUEUES: Sequence[Panel] = (
+    ("Lag", "none", {"{{group}} {{topic}}": "topk(20, sum by (group, topic) (barnabas_share_group_lag))"}),
+    (
+        "Records in flight",
+        "none",
+        {"{{group}} {{topic}}": "topk(20, sum by (group, topic) (barnabas_share_records_in_flight))"},
+    ),
+    (
+        "Records a second",
+        "none",
+        {
+            "delivered": "sum(rate(barnabas_share_deliveries_total[$__rate_interval]))",
+            "{{kind}}": "sum by (kind) (rate(barnabas_share_acknowledgements_total[$__rate_interval]))",
+        },
+    ),
+    (
+        "Records in trouble, a second",
+        "none",
+        {
+            "lock expired": "sum(rate(barnabas_share_lock_timeouts_total[$__rate_interval]))",
+            "dead letter": "sum(rate(barnabas_share_dead_letters_total[$__rate_interval]))",
+            "dead letter lost": "sum(rate(barnabas_share_dead_letters_lost_total[$__rate_interval]))",
+        },
+    ),
+    ("Share groups", "none", {"{{state}}": 'sum by (state) (barnabas_groups{type="share"})'}),
+    ("Share sessions", "none", {"{{instance}}": f"barnabas_share_sessions{_OF}"}),
+)
 QUORUM: Sequence[Panel] = (
     ("Epoch (rises with each election)", "none", {"epoch": "max(barnabas_quorum_epoch)"}),
     ("Leader", "none", {"node": "max(barnabas_quorum_leader)"}),
@@ -230,6 +257,7 @@ DASHBOARDS = {
     "nodes": NODES,
     "topics": TOPICS,
     "groups": GROUPS,
+    "queues": QUEUES,
     "quorum": QUORUM,
     "registry": REGISTRY,
 }

@@ -29,6 +29,7 @@ HEALTHY = {
     'barnabas_log_directory_size_bytes{instance="b1",directory="/data"}': "1000",
     'barnabas_log_directory_free_bytes{instance="b1",directory="/data"}': "500",
     'barnabas_group_lag{instance="b1",group="g",topic="t"}': "20",
+    'barnabas_share_group_lag{instance="b1",group="q",topic="t"}': "20",
     'barnabas_certificate_end_seconds{instance="b1",listener="SSL"}': "9999999",
 }
 
@@ -80,6 +81,10 @@ RAISED = {
     "BarnabasHandlerFails": {'barnabas_handler_failures_total{instance="b1"}': rising(1)},
 }
 """The series that raise each alert, in a cluster that is healthy otherwise."""
+BY_QUEUES = {
+    "BarnabasGroupLag": {'barnabas_share_group_lag{instance="b1",group="q",topic="t"}': steady("200000")},
+    "BarnabasGroupLagGrows": {'barnabas_share_group_lag{instance="b1",group="q",topic="t"}': rising(100)},
+}
 
 
 def names() -> list[str]:
@@ -145,6 +150,7 @@ def test_each_alert_can_be_raised_and_a_healthy_cluster_raises_none(tmp_path: Pa
         for fault, expected in [
             ({}, []),
             *((fault, [{"labels": f'{{alertname="{name}"}}', "value": 1}]) for name, fault in RAISED.items()),
+            *((fault, [{"labels": f'{{alertname="{name}"}}', "value": 1}]) for name, fault in BY_QUEUES.items()),
         ]
     ]
     file = tmp_path / "tests.yml"  # JSON is YAML

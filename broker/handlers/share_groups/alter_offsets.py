@@ -47,7 +47,11 @@ class AlterShareGroupOffsetsHandler:
             check_group(body.group_id, image)
             outcomes = await self._offsets.alter(body.group_id, offsets)
         except WireError as refused:
-            request.reply(AlterShareGroupOffsetsResponse(error_code=refused.code, error_message=refused.message))
+            request.reply(
+                AlterShareGroupOffsetsResponse(
+                    error_code=refused.code, error_message=refused.message or refused.code.text
+                )
+            )
             return
         response = AlterShareGroupOffsetsResponse()
         for asked in body.topics:
@@ -61,4 +65,4 @@ class AlterShareGroupOffsetsHandler:
 def _partition(index: int, error: WireError | None) -> _Partition:
     if error is None:
         return _Partition(partition_index=index)
-    return _Partition(partition_index=index, error_code=error.code, error_message=error.message)
+    return _Partition(partition_index=index, error_code=error.code, error_message=error.message or error.code.text)

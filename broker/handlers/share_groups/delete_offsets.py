@@ -41,7 +41,11 @@ class DeleteShareGroupOffsetsHandler:
             check_group(body.group_id, image)
             outcomes = await self._offsets.delete(body.group_id, [*filter(None, ids.values())])
         except WireError as refused:
-            request.reply(DeleteShareGroupOffsetsResponse(error_code=refused.code, error_message=refused.message))
+            request.reply(
+                DeleteShareGroupOffsetsResponse(
+                    error_code=refused.code, error_message=refused.message or refused.code.text
+                )
+            )
             return
         by_topic: defaultdict[bytes | None, list[WireError | None]] = defaultdict(list)
         for (topic_id, _), outcome in outcomes.items():
@@ -56,5 +60,7 @@ def _topic(name: str, topic_id: bytes | None, outcomes: list[WireError | None]) 
     if not outcomes:
         return _Topic(topic_name=name, error_code=_UNKNOWN, error_message="There is no offset information to delete.")
     if (error := first_error(outcomes)) is not None:
-        return _Topic(topic_name=name, topic_id=topic_id, error_code=error.code, error_message=error.message)
+        return _Topic(
+            topic_name=name, topic_id=topic_id, error_code=error.code, error_message=error.message or error.code.text
+        )
     return _Topic(topic_name=name, topic_id=topic_id)

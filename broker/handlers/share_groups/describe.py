@@ -51,4 +51,4 @@ def _answer(request: Request[ShareGroupDescribeRequest], groups: list[_Group]) -
 
 
 def _failed(group_id: str, error: WireError) -> _Group:
-    return _Group(group_id=group_id, error_code=error.code, error_message=error.message)
+    return _Group(group_id=group_id, error_code=error.code, error_message=error.message or error.code.text)

@@ -17,6 +17,7 @@ from barnabas.protocol.messages.describe_share_group_offsets import (
     DescribeShareGroupOffsetsRequest,
     DescribeShareGroupOffsetsResponse,
 )
+from barnabas.protocol.records_in_flight import InFlightAnswer
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.replicated.share_state.values import ShareKey
 from barnabas.server.requests.dispatch import Handler
@@ -41,18 +42,30 @@ class DescribeShareGroupOffsetsHandler:
     def __init__(self, parts: BrokerParts) -> None:
         self._image: Final = parts.image
         self._offsets: Final = parts.share_offsets
+        self._delivery: Final = parts.share_delivery
 
     async def handle(self, request: Request[DescribeShareGroupOffsetsRequest]) -> None:
         """The groups are answered in the order of the request."""
         groups = [await self._group(group) for group in request.body.groups]
-        request.reply(DescribeShareGroupOffsetsResponse(groups=groups))
+        request.reply(InFlightAnswer(groups=groups, in_flight=[*map(self._in_flight, request.body.groups)]))
+
+    def _in_flight(self, asked: _AskedGroup) -> int:
+        ids = self._image().topics.ids
+        keys = {
+            ShareKey(asked.group_id, ids.get(topic.topic_name, ZERO_UUID), index)
+            for topic in asked.topics or ()
+            for index in topic.partitions
+        }
+        return sum(map(self._delivery.in_flight, keys))
 
     async def _group(self, asked: _AskedGroup) -> _Group:
         try:
             check_enabled(self._image())
             topics = await self._all_topics(asked.group_id) if asked.topics is None else asked.topics
         except WireError as error:
-            return _Group(group_id=asked.group_id, error_code=error.code, error_message=error.message)
+            return _Group(
+                group_id=asked.group_id, error_code=error.code, error_message=error.message or error.code.text
+            )
         ids = self._image().topics.ids
         with_ids = [(topic, ids.get(topic.topic_name, ZERO_UUID)) for topic in topics]
         progress = await self._offsets.progress(

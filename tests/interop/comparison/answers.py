@@ -253,7 +253,7 @@ def _is_unordered(struct: Struct, name: str) -> bool:
 def _position(names: Names, item: Struct) -> tuple[list[int], list[str], list[bytes], int]:
     """By what an item is about; members that are alike by when they turned up."""
     numbers = [getattr(item, field, 0) for field in ("node_id", "broker_id", "replica_id", "index", "partition_index")]
-    fields = ("resource_name", "name", "topic", "group_id", "group_instance_id", "client_id")
+    fields = ("resource_name", "name", "topic", "topic_name", "group_id", "group_instance_id", "client_id")
     texts = [getattr(item, field, None) or "" for field in fields]
     data = [getattr(item, field, b"") for field in ("topic_id", "metadata", "member_metadata", "member_assignment")]
     member = names.place("member", getattr(item, "member_id", None))
