@@ -1,4 +1,4 @@
-"""A snapshot of a cluster for `doctor` and `top`: brokers, topics, log end offsets, and committed offsets."""
+"""A snapshot of a cluster for `doctor` and `top`: brokers, topics, log end offsets, and how far groups are."""
 
 from __future__ import annotations
 
@@ -9,11 +9,12 @@ from typing import Final
 
 import trio
 
-from barnabas.client.admin import Admin, BrokerDescription, ClusterDescription, TopicDescription
+from barnabas.client.admin import Admin, BrokerDescription, ClusterDescription, GroupListing, TopicDescription
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import NO_LEADER, PartitionView
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
 from barnabas.net.addresses import host_port_text
+from barnabas.operations.share_groups import ShareGroupProgress, share_group_progress
 from barnabas.protocol.errors import ErrorCode
 
 ELECTION_SECONDS: Final = 2.0
@@ -38,6 +39,7 @@ class Snapshot:
     ends: Mapping[Place, int] = field(default_factory=dict)
     committed: Mapping[str, Mapping[Place, int]] = field(default_factory=dict)
     failures: tuple[str, ...] = ()
+    share_groups: Mapping[str, ShareGroupProgress] = field(default_factory=dict)
 
     def partitions(self) -> Iterator[tuple[Place, PartitionView]]:
         """All partitions, by topic and number."""
@@ -90,12 +92,16 @@ async def take(admin: Admin, *, cluster: ClusterDescription | None = None, witho
     topics = await admin.list_topics()
     failures: list[str] = []
     committed: dict[str, dict[Place, int]] = {}
+    share_groups: dict[str, ShareGroupProgress] = {}
     with trio.move_on_after(_GROUPS_SECONDS if without else inf) as limit:
-        committed = await _committed(admin, failures)
+        groups = await _groups(admin, failures)
+        committed = await _committed(admin, [group.group for group in groups if group.type in _WITH_OFFSETS], failures)
+        sharing = [group for group in groups if group.type == "share"]
+        share_groups = await share_group_progress(admin, sharing, topics, without, failures)
     if limit.cancelled_caught:
         failures.append(f"the groups: not every broker answers within {_GROUPS_SECONDS:g} s")
     ends = await _ends(admin, topics, without, failures)
-    return Snapshot(taken, cluster, tuple(topics), ends, committed, tuple(failures))
+    return Snapshot(taken, cluster, tuple(topics), ends, committed, tuple(failures), share_groups)
 
 
 def is_gone(error: ClientError) -> bool:
@@ -121,12 +127,15 @@ async def _ends(
     return ends
 
 
-async def _committed(admin: Admin, failures: list[str]) -> dict[str, dict[Place, int]]:
+async def _groups(admin: Admin, failures: list[str]) -> list[GroupListing]:
     try:
-        groups = [group.group for group in await admin.list_groups() if group.type in _WITH_OFFSETS]
+        return await admin.list_groups()
     except ClientError as error:
         failures.append(f"the groups: {error}")
-        return {}
+        return []
+
+
+async def _committed(admin: Admin, groups: Collection[str], failures: list[str]) -> dict[str, dict[Place, int]]:
     found: dict[str, dict[Place, int]] = {}
     limit = trio.CapacityLimiter(_GROUPS_AT_ONCE)
 

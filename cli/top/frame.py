@@ -52,6 +52,16 @@ class GroupRow:
 
 
 @dataclass(frozen=True, slots=True)
+class ShareGroupRow:
+    """A share group. `in_flight` is the number of records that its members hold, or None if unknown."""
+
+    name: str
+    lag: int
+    change: float | None
+    in_flight: int | None
+
+
+@dataclass(frozen=True, slots=True)
 class Frame:
     """Everything that is shown. Topics are sorted by write rate and groups by lag, highest first."""
 
@@ -65,6 +75,7 @@ class Frame:
     topics: tuple[TopicRow, ...]
     groups: tuple[GroupRow, ...]
     failures: tuple[str, ...]
+    share_groups: tuple[ShareGroupRow, ...] = ()
 
 
 def make_frame(now: Snapshot, earlier: Snapshot | None) -> Frame:
@@ -84,6 +95,7 @@ def make_frame(now: Snapshot, earlier: Snapshot | None) -> Frame:
         tuple(topics),
         tuple(groups),
         now.failures,
+        tuple(sorted(_share_groups(now, earlier), key=lambda row: (-row.lag, row.name))),
     )
 
 
@@ -151,4 +163,14 @@ def _groups(now: Snapshot, earlier: Snapshot | None) -> list[GroupRow]:
         if earlier is not None and group in earlier.committed and now.taken > earlier.taken:
             change = (lag - earlier.lag(group)) / (now.taken - earlier.taken)
         rows.append(GroupRow(group, lag, change))
+    return rows
+
+
+def _share_groups(now: Snapshot, earlier: Snapshot | None) -> list[ShareGroupRow]:
+    rows: list[ShareGroupRow] = []
+    for group, progress in now.share_groups.items():
+        change = None
+        if earlier is not None and group in earlier.share_groups and now.taken > earlier.taken:
+            change = (progress.lag - earlier.share_groups[group].lag) / (now.taken - earlier.taken)
+        rows.append(ShareGroupRow(group, progress.lag, change, progress.in_flight))
     return rows

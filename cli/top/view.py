@@ -13,7 +13,7 @@ from rich.text import Text
 
 from barnabas.cli.terminal.narrow_tables import Narrowing
 from barnabas.cli.terminal.wrapping import width_of
-from barnabas.cli.top.frame import BrokerRow, Frame, GroupRow, TopicRow
+from barnabas.cli.top.frame import BrokerRow, Frame, GroupRow, ShareGroupRow, TopicRow
 
 _FRAME_LINES: Final = 9
 """The summary, and each table's head and the line below it."""
@@ -28,11 +28,12 @@ def draw(frame: Frame, lines: int | None) -> RenderableType:
         if lines is None
         else max(lines - _FRAME_LINES - len(frame.brokers) - _FAILURE_LINES * len(frame.failures), 0)
     )
-    for_topics = None if room is None else max(room - min(len(frame.groups), room // 2), _LEAST_ROWS)
+    groups = sorted((*frame.groups, *frame.share_groups), key=lambda row: -row.lag)
+    for_topics = None if room is None else max(room - min(len(groups), room // 2), _LEAST_ROWS)
     for_groups = None if room is None else max(room - min(len(frame.topics), for_topics or 0), _LEAST_ROWS)
     parts: list[RenderableType] = [_summary(frame), _brokers(frame.brokers), _topics(frame.topics[:for_topics])]
-    if frame.groups:
-        parts.append(_groups(frame.groups[:for_groups]))
+    if groups:
+        parts.append(_groups(groups[:for_groups]))
     return Group(*parts, *(Text(f"not seen: {failure}", style="red") for failure in frame.failures))
 
 
@@ -76,12 +77,14 @@ def _topics(rows: Iterable[TopicRow]) -> Narrowing:
     return Narrowing(table, "records", "partitions", "under-replicated")
 
 
-def _groups(rows: Iterable[GroupRow]) -> Table:
-    table = _table("group", "lag", "lag/s", left=(0,))
+def _groups(rows: Sequence[GroupRow | ShareGroupRow]) -> Table:
+    any_shares = any(isinstance(row, ShareGroupRow) for row in rows)
+    table = _table("group", "lag", "lag/s", *(["in flight"] if any_shares else []), left=(0,))
     for row in rows:
         growing = row.change is not None and row.change > 0
-        change = "-" if row.change is None else f"{row.change:+.1f}"
-        table.add_row(_name(row.name), str(row.lag), Text(change, style="yellow" if growing else ""))
+        change = Text("-" if row.change is None else f"{row.change:+.1f}", style="yellow" if growing else "")
+        held = ["-" if row.in_flight is None else str(row.in_flight)] if isinstance(row, ShareGroupRow) else []
+        table.add_row(_name(row.name), str(row.lag), change, *held)
     return table
 
 

@@ -45,7 +45,7 @@ class Diagnosis:
             "brokers": len(snapshot.cluster.brokers),
             "topics": len(snapshot.topics),
             "partitions": sum(len(topic.partitions) for topic in snapshot.topics),
-            "groups": len(snapshot.committed),
+            "groups": len(snapshot.committed) + len(snapshot.share_groups),
         }
 
 

@@ -22,6 +22,7 @@ def check(seen: Examination) -> Iterator[Finding]:
         yield from _under_min_isr(topic, min_isr)
         yield from _under_replicated(topic, min_isr)
     yield from _falling_behind(seen)
+    yield from _queues_falling_behind(seen)
 
 
 def _min_isr(seen: Examination, topic: TopicDescription) -> int:
@@ -112,4 +113,29 @@ def _falling_behind(seen: Examination) -> Iterator[Finding]:
             "it reads more slowly than producers write; retention may delete records before the group reads them",
             f"`barnabas group describe {group}` shows its members: "
             + ("check that they run and commit" if stands else "add more, up to one per partition, or speed them up"),
+        )
+
+
+def _queues_falling_behind(seen: Examination) -> Iterator[Finding]:
+    before, now = seen.earlier, seen.snapshot
+    if before is None:
+        return
+    for group in now.share_groups.keys() & before.share_groups.keys():
+        progress, earlier = now.share_groups[group], before.share_groups[group]
+        if progress.lag - earlier.lag < _LEAST_GROWTH:
+            continue
+        held = "" if progress.in_flight is None else f", with {progress.in_flight} records in flight"
+        if not progress.has_members:
+            advice = "it has no members: start its consumers"
+        elif progress.start_offsets == earlier.start_offsets:
+            advice = "its oldest records stay unacknowledged: check that its consumers run and acknowledge"
+        else:
+            advice = "add more consumers, or speed them up"
+        yield Finding(
+            Severity.WARNING,
+            "growing-lag",
+            f"share group {group}",
+            f"lag grew from {earlier.lag} to {progress.lag} in {now.taken - before.taken:.0f} s{held}",
+            "it works more slowly than producers write; retention may delete records before the group gets them",
+            f"{advice}; `barnabas share describe {group}` shows more",
         )

@@ -66,7 +66,8 @@ def test_the_life_of_a_share_group(tools, tmp_path):
     assert [(each["topicName"], each["partitions"]) for each in values["15"]["initializingTopics"]] == [("jobs", [0])]
 
     (file,) = (each for each in broker.directory.glob("__consumer_offsets-*/*.log") if each.stat().st_size)
-    command = [sys.executable, "-m", "barnabas.cli", "log", "dump", str(file), "--json"]
-    ours = [json.loads(line) for line in subprocess.check_output(command, text=True).splitlines()]
+    command = [sys.executable, "-m", "barnabas.cli", "log", "dump", str(file), "--records", "--json"]
+    dumped = map(json.loads, subprocess.check_output(command, text=True).splitlines())
+    ours = [each for each in dumped if each["kind"] == "record"]
     assert [each["value"] is None for each in ours] == [value is None for _, value in theirs]
     assert all(each["type"].startswith("ShareGroup") for each in ours)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import subprocess
+import sys
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
@@ -13,7 +15,9 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from prometheus_client import Metric
 from prometheus_client.parser import text_string_to_metric_families
 
+from barnabas.client.blocking import Admin
 from barnabas.client.cluster import Cluster as ClientCluster
+from barnabas.protocol.messages.share_fetch import ShareFetchResponse
 from barnabas.registry.log.reader import LogReader
 from barnabas.registry.rest.metrics import RequestStatistics, add_registry_metrics
 from barnabas.registry.state import State
@@ -21,6 +25,8 @@ from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.monitoring.probes import CollectorPauses, LoopDelay, add_probe_metrics
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster, ClusterNode
+from tests.support.clusters.share_requests import acquired, share_fetch
+from tests.support.clusters.wire import Wire, leader_address
 from tests.support.waiting import eventually
 from tests.support.workloads.producer import SETTLE_SECONDS, create_topic, leader_of, read_all, wait_for_isr
 
@@ -185,6 +191,22 @@ def test_a_group_that_is_behind_shows(running: Cluster) -> None:
     consumer.commit(offsets=[TopicPartition(topic, 0, 4)], asynchronous=False)
     consumer.close()
     eventually(lambda: total(running.brokers, "barnabas_group_lag", group="slow", topic=topic) == 6)
+
+
+def test_a_share_group_shows_with_its_records_in_flight_also_in_top(running: Cluster) -> None:
+    topic = "queued"
+    create_topic(running.bootstrap, topic, replication=3)
+    produce(running.bootstrap, topic, 10)
+    with Admin(running.bootstrap) as admin:
+        assert admin.alter_share_group_offsets("queue", {(topic, 0): 4}) == {(topic, 0): None}
+        topic_id = admin.describe_topics([topic])[topic].topic_id
+    eventually(lambda: total(running.brokers, "barnabas_share_group_lag", group="queue", topic=topic) == 6)
+    with Wire(leader_address(running.bootstrap, topic)) as wire:
+        request = share_fetch("queue", "m", 0, topic_id, max_records=2, share_acquire_mode=1)
+        assert acquired(wire.ask(request, 2, ShareFetchResponse)) == [(4, 5, 1)]
+        top = [sys.executable, "-m", "barnabas.cli", "top", "--json", "--interval=0", "--bootstrap", running.bootstrap]
+        shown = json.loads(subprocess.check_output(top))["share_groups"]
+    assert shown == [{"name": "queue", "lag": 6, "change": None, "in_flight": 2}]
 
 
 def test_the_room_on_disks_shows(running: Cluster) -> None:

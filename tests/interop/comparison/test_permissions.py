@@ -22,6 +22,7 @@ from barnabas.protocol.message import RequestMessage
 from barnabas.protocol.messages.create_acls import CreateAclsRequest, CreateAclsResponse
 from barnabas.protocol.messages.delete_acls import DeleteAclsRequest, DeleteAclsResponse
 from barnabas.protocol.messages.describe_acls import DescribeAclsRequest, DescribeAclsResponse
+from barnabas.protocol.types import ZERO_UUID
 from barnabas.server.authorization.setup import STANDARD
 from barnabas.server.requests.apis import APIS
 from barnabas.testing import cluster
@@ -39,6 +40,8 @@ GUARDED = {
     "authorizer.class.name": STANDARD,
     "allow.everyone.if.no.acl.found": "true",
     "auto.create.topics.enable": "false",
+    "share.coordinator.state.topic.replication.factor": "1",
+    "share.coordinator.state.topic.min.isr": "1",
 }
 ANYTHING = {"resource_type_filter": 1, "pattern_type_filter": 1, "operation": 1, "permission_type": 1}
 ASKED = [key for key, served in APIS.items() if served.broker is not None and key.name in permissions.NEEDED["broker"]]
@@ -137,6 +140,9 @@ def test_refusals_are_the_same(key: ApiKey, guarded: list[Guarded]) -> None:
             with ThreadPoolExecutor(2) as threads:
                 kafka, barnabas = threads.map(lambda each: refused(each, key, version, granted), guarded)  # noqa: B023
             barnabas = without_additions(barnabas, kafka)
+            if key is ApiKey.ALTER_SHARE_GROUP_OFFSETS:  # see "Resetting the offsets of a share group"
+                for topic in kafka["responses"]:
+                    topic["topic_id"] = ZERO_UUID
             found += [f"v{version} without {missing}: {line}" for line in differences(kafka, barnabas)]
     assert not found, "\n".join(found)
 

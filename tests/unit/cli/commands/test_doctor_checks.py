@@ -21,6 +21,7 @@ from barnabas.operations.doctor import nodes, partitions, placement, quorum, sec
 from barnabas.operations.doctor.causes import causes
 from barnabas.operations.doctor.diagnosis import judge
 from barnabas.operations.doctor.finding import Examination, Finding, Severity, Unreachable
+from barnabas.operations.share_groups import ShareGroupProgress
 from barnabas.operations.snapshot import Snapshot
 from barnabas.operations.wording import listed
 from tests.support.cli.command_harness import partition
@@ -95,6 +96,25 @@ def test_a_group_that_reads_more_slowly_than_is_written() -> None:
     [found] = partitions.check(looks({("t", 0): 10, ("t", 1): 50}, {("t", 0): 20, ("t", 1): 50}, (30, 60)))
     assert str(found) == "warning growing-lag: group g: lag grew from 20 to 40 in 5 s"
     assert "add more, up to one per partition" in found.advice
+
+
+@pytest.mark.parametrize(
+    ("start", "in_flight", "has_members", "problem", "advice"),
+    [
+        (0, 0, False, ", with 0 records in flight", "it has no members"),
+        (0, 7, True, ", with 7 records in flight", "its oldest records stay unacknowledged"),
+        (5, None, True, "", "add more consumers"),
+    ],
+)
+def test_a_share_group_that_falls_behind(start, in_flight, has_members, problem, advice) -> None:
+    def look(taken, start, lag):
+        progress = ShareGroupProgress({("t", 0): start}, lag, in_flight, has_members)
+        return Snapshot(taken, brokers(), (), share_groups={"q": progress})
+
+    [found] = partitions.check(Examination(look(7.0, start, 40), look(2.0, 0, 20)))
+    assert str(found) == f"warning growing-lag: share group q: lag grew from 20 to 40 in 5 s{problem}"
+    assert found.advice.startswith(advice)
+    assert not list(partitions.check(Examination(look(7.0, start, 20), look(2.0, 0, 20))))
 
 
 def test_a_group_that_commits_nothing() -> None:

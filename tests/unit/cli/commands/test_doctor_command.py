@@ -15,6 +15,7 @@ from barnabas.client.admin import (
     GroupListing,
     QuorumDescription,
     QuorumReplica,
+    ShareOffset,
     TopicDescription,
 )
 from barnabas.client.errors import BrokerError, ClientError, NoBrokersAvailable
@@ -60,6 +61,10 @@ class FakeCluster(FakeAdmin):
         assert group == "g"
         return {("t", 0): OffsetAndMetadata(10), ("deleted", 0): OffsetAndMetadata(5)}
 
+    async def share_group_offsets(self, group: str) -> dict[Place, ShareOffset]:
+        assert group == "s"
+        return {("deleted", 0): ShareOffset(5, None)}
+
     async def list_offsets(
         self, points: Mapping[Place, OffsetSpec], patience: float = 0
     ) -> dict[Place, ListedOffset | ClientError]:
@@ -100,7 +105,7 @@ def test_findings_for_people(run: Run, cluster: FakeCluster) -> None:
         "        do:  its log says why it cannot reach the controllers (controller.quorum.bootstrap.servers, "
         "firewalls)",
         "        so:  topic t: 1 partition with replicas out of sync: 0",
-        "checked 3 brokers, 1 topic, 2 partitions, 1 group: 1 error, 1 warning, 0 notes",
+        "checked 3 brokers, 1 topic, 2 partitions, 2 groups: 1 error, 1 warning, 0 notes",
     ]
     assert sorted(cluster.connected) == [("one", 9092), ("three", 9094), ("two", 9093)]
 
@@ -108,7 +113,7 @@ def test_findings_for_people(run: Run, cluster: FakeCluster) -> None:
 def test_findings_for_programs(run: Run, cluster: FakeCluster) -> None:
     result = run("doctor", "--between", "0", "--json")
     assert (result.code, result.json["healthy"]) == (1, False)
-    assert result.json["checked"] == {"brokers": 3, "topics": 1, "partitions": 2, "groups": 1}
+    assert result.json["checked"] == {"brokers": 3, "topics": 1, "partitions": 2, "groups": 2}
     assert [(each["severity"], each["check"], each["entity"]) for each in result.json["findings"]] == [
         ("error", "unreachable-address", "broker 2"),
         ("warning", "under-replicated", "topic t"),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import pytest
 from rich.console import Console
@@ -15,6 +15,7 @@ from barnabas.client.errors import NoBrokersAvailable
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.metadata import NO_LEADER, Node
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.operations.share_groups import ShareGroupProgress
 from barnabas.operations.snapshot import Snapshot
 from tests.support.cli.command_harness import FakeAdmin, Run, partition
 
@@ -96,6 +97,18 @@ fast    10   +5.0
 
 def test_the_picture() -> None:
     assert drawn(make_frame(NOW, BEFORE)) == PICTURE.splitlines()
+
+
+def test_share_groups_stand_among_the_others_with_their_records_in_flight() -> None:
+    before = replace(BEFORE, share_groups={"jobs": ShareGroupProgress({}, 300, 0, True)})
+    queues = {"jobs": ShareGroupProgress({}, 260, 12, True), "elsewhere": ShareGroupProgress({}, 0, None, True)}
+    assert [line.split() for line in drawn(make_frame(replace(NOW, share_groups=queues), before))[-5:]] == [
+        ["new", "300", "-"],
+        ["jobs", "260", "-20.0", "12"],
+        ["slow", "250", "+95.0"],
+        ["fast", "10", "+5.0"],
+        ["elsewhere", "0", "-", "-"],
+    ]
 
 
 def test_it_is_cut_to_the_height_of_the_terminal() -> None:

@@ -1,0 +1,123 @@
+"""How far share groups are behind, and how many records their members hold, for `doctor` and `top`."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+from itertools import groupby
+from typing import Final
+
+import trio
+
+from barnabas.client.admin import Admin, GroupListing, ShareOffset, TopicDescription
+from barnabas.client.errors import ClientError
+from barnabas.client.offsets import Place
+from barnabas.protocol.records_in_flight import InFlightAnswer, InFlightQuestion
+
+_GROUPS_AT_ONCE: Final = 8
+_LEADER_SECONDS: Final = 2.0
+
+
+@dataclass(frozen=True, slots=True)
+class ShareGroupProgress:
+    """A share group. `lag` counts the records that are not done, including those `in_flight`.
+
+    `in_flight` is None if a leader did not tell. Apache Kafka never does.
+    """
+
+    start_offsets: Mapping[Place, int | None]
+    lag: int
+    in_flight: int | None
+    has_members: bool
+
+
+async def share_group_progress(
+    admin: Admin,
+    groups: Collection[GroupListing],
+    topics: Iterable[TopicDescription],
+    without: Collection[int],
+    failures: list[str],
+) -> dict[str, ShareGroupProgress]:
+    """The progress of these share groups. The brokers in `without` are not asked. Problems are added to `failures`."""
+    offsets = await _offsets(admin, [group.group for group in groups], failures)
+    leaders = {(topic.name, index): each.leader for topic in topics for index, each in topic.partitions.items()}
+    in_flight = await _in_flight(admin, offsets, leaders, without)
+    return {
+        group.group: ShareGroupProgress(
+            {place: each.start_offset for place, each in offsets[group.group].items()},
+            sum(each.lag or 0 for each in offsets[group.group].values()),
+            in_flight[group.group],
+            group.state != "Empty",
+        )
+        for group in groups
+        if group.group in offsets
+    }
+
+
+async def _offsets(admin: Admin, groups: Iterable[str], failures: list[str]) -> dict[str, dict[Place, ShareOffset]]:
+    """A group is left out if one of its partitions fails, because its lag would seem to shrink and grow."""
+    found: dict[str, dict[Place, ShareOffset]] = {}
+    limit = trio.CapacityLimiter(_GROUPS_AT_ONCE)
+
+    async def ask(group: str) -> None:
+        try:
+            async with limit:
+                offsets = await admin.share_group_offsets(group)
+            found[group] = {place: _unless_failed(each) for place, each in offsets.items()}
+        except ClientError as error:
+            failures.append(f"the offsets of share group {group}: {error}")
+
+    async with trio.open_nursery() as nursery:
+        for group in groups:
+            nursery.start_soon(ask, group)
+    return found
+
+
+def _unless_failed(offset: ShareOffset | ClientError) -> ShareOffset:
+    if isinstance(offset, ClientError):
+        raise offset
+    return offset
+
+
+async def _in_flight(
+    admin: Admin, places: Mapping[str, Collection[Place]], leaders: Mapping[Place, int], without: Collection[int]
+) -> dict[str, int | None]:
+    by_leader: defaultdict[int, dict[str, list[Place]]] = defaultdict(dict)
+    for group, of_group in places.items():
+        for place in of_group:
+            by_leader[leaders.get(place, -1)].setdefault(group, []).append(place)
+    held: Counter[str] = Counter()
+    unknown: set[str] = set()
+
+    async def ask(leader: int) -> None:
+        told = {} if leader < 0 or leader in without else await _held_at(admin, leader, by_leader[leader])
+        held.update(told)
+        unknown.update(by_leader[leader].keys() - told.keys())
+
+    async with trio.open_nursery() as nursery:
+        for leader in by_leader:
+            nursery.start_soon(ask, leader)
+    return {group: None if group in unknown else held[group] for group in places}
+
+
+async def _held_at(admin: Admin, leader: int, places: Mapping[str, Iterable[Place]]) -> dict[str, int]:
+    """The records in flight by group, as far as this leader tells."""
+    new = InFlightQuestion
+    groups = [
+        new.DescribeShareGroupOffsetsRequestGroup(
+            group_id=group,
+            topics=[
+                new.DescribeShareGroupOffsetsRequestTopic(topic_name=name, partitions=[index for _, index in of_topic])
+                for name, of_topic in groupby(sorted(led), key=lambda place: place[0])
+            ],
+        )
+        for group, led in places.items()
+    ]
+    with trio.move_on_after(_LEADER_SECONDS):
+        try:
+            answer = await admin.cluster.ask(new(groups=groups), InFlightAnswer, broker=leader)
+        except ClientError:
+            return {}
+        return {group.group_id: count for group, count in zip(answer.groups, answer.in_flight, strict=False)}
+    return {}
