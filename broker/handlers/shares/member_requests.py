@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
 WITH_NEW_LEADER: Final = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH)
 _LONGEST_MEMBER_ID: Final = 36
+_NO_LOCKS: Final = "This broker has no locks of the group for this partition. Its leader may have changed."
 
 Batches = Mapping[PartitionKey, Sequence[AcknowledgementBatch]]
 Outcomes = dict[PartitionKey, WireError | None]
@@ -81,7 +82,8 @@ def acknowledge(
         nonlocal unsettled
         unsettled -= 1
         if not unsettled:
-            then(outcomes)
+            has_any = any(batches.values())  # if not, Apache Kafka names only partitions with errors
+            then(outcomes if has_any else {key: error for key, error in outcomes.items() if error})
 
     def settle(key: PartitionKey, acknowledgements: Sequence[Acknowledgement], error: WireError | None) -> None:
         outcomes[key] = error
@@ -97,8 +99,10 @@ def acknowledge(
             share = shares.find(member, key)
             if share is not None and acknowledgements:
                 share.acknowledge(member, acknowledgements, partial(settle, key, acknowledgements))
-            elif acknowledgements or key[1] not in shares.image().topics.by_id[key[0]].partitions:
+            elif key[1] not in shares.image().topics.by_id[key[0]].partitions:
                 raise WireError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+            elif acknowledgements:
+                raise WireError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, _NO_LOCKS)
             else:
                 count_down()
         except WireError as error:

@@ -14,6 +14,8 @@ from tests.support.clusters.wire import Wire
 
 NOTHING = {"max_wait_ms": 100}
 """For a fetch that will get no records."""
+LATE = {"max_wait_ms": 1000}
+"""For a fetch that Apache Kafka may answer only when its wait ends."""
 
 
 class Queue:

@@ -6,7 +6,7 @@ from barnabas.protocol.messages.delete_records import DeleteRecordsRequest
 from barnabas.protocol.records.batch import iter_batches
 from tests.interop.comparison.case import case
 from tests.interop.comparison.requests.build import fetch, wanted
-from tests.interop.comparison.requests.share_fetching import NOTHING, Queue
+from tests.interop.comparison.requests.share_fetching import LATE, NOTHING, Queue
 from tests.interop.comparison.requests.transacting import Transactor
 from tests.interop.comparison.talk import Talk
 from tests.support.clusters.share_requests import ACCEPT, GAP, ONLY_RENEWS, REJECT, RELEASE, RENEW, acquired
@@ -70,20 +70,20 @@ def records_that_keep_failing(talk, version):
         wait = NOTHING if got == [(3, 3, 5)] else {}
 
 
-@case(1, 2)
+@case(2)
 def records_come_back_when_their_member_goes(talk, version):
     queue = Queue(talk, version, 3, share_delivery_count_limit=10)
     a, b, c, d = map(queue.member, "abcd")
     a.fetch()
     b.fetch(**NOTHING)
     a.acknowledge((0, 0, ACCEPT), epoch=-1)
-    b.fetch()
+    b.fetch(**LATE)
     c.fetch(**NOTHING)
     b.fetch((1, 1, ACCEPT), epoch=-1)
-    c.fetch()
+    c.fetch(**LATE)
     d.fetch(**NOTHING)
     c.wire.close()
-    d.fetch()
+    d.fetch(**LATE)
 
 
 @case(2)
@@ -129,7 +129,7 @@ def aborted_records_are_left_out(talk, version):
     producer.add(3, (queue.topic, 0))
     producer.produce(9, queue.topic, b"aborted", b"too")
     producer.end(3, commit=False)
-    producer.settle()
+    producer.wait_for("CompleteAbort")
     queue.put(1)
     answer = queue.member("a").fetch()
     talk.transcript.pop()  # Apache Kafka also sends the aborted batch

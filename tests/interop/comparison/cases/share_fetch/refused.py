@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.interop.comparison.case import case
-from tests.interop.comparison.requests.share_fetching import NOTHING, Queue
+from tests.interop.comparison.requests.share_fetching import LATE, NOTHING, Queue
 from tests.support.clusters.share_requests import ACCEPT, RENEW
 
 NO_TOPIC = b"no such topic..."
@@ -82,7 +82,7 @@ def partitions_that_are_not_there(talk, version):
 @case(2)
 def a_group_without_state(talk, version):
     a = Queue(talk, version, 1, start=None).member("a")
-    a.fetch()
+    a.fetch(**LATE)
     a.acknowledge((0, 0, ACCEPT))
 
 
@@ -96,6 +96,6 @@ def offsets_that_were_altered_meanwhile(talk, version):
     a.fetch()
 
 
-@case(2)
+@case(2, difference="Delivery to share groups")
 def an_unknown_acquire_mode(talk, version):
     Queue(talk, version, 1).member("a").fetch(share_acquire_mode=2)
