@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Any, ClassVar, Final
+from functools import partial
+from time import monotonic
+from typing import Any, ClassVar, Final, Self
 
 from barnabas.client.admin.admin import Admin as TrioAdmin
 from barnabas.client.aio.asyncio_client import AsyncioClient
@@ -19,6 +21,9 @@ from barnabas.client.producer import producer
 
 _SENDING: Final = ("send", "send_soon", "send_columns", "send_columns_soon", "_send_plain")
 
+_LONGEST_TURN: Final = 0.001
+"""Seconds after which a task that reads lets the other tasks run, at the end of its batch."""
+
 
 class Cluster(AsyncioClient, TrioCluster):
     """Connections that several asyncio clients share. Takes the arguments of `barnabas.client.Cluster`."""
@@ -33,12 +38,24 @@ class Producer(AsyncioClient, producer.Producer[producer.K, producer.V], in_call
 
     _new_event = Latch
 
+    async def __aenter__(self) -> Self:
+        """Each record reads the clock before it joins a batch. That is the place to refuse a call from another loop."""
+        await super().__aenter__()
+        block, clock = self._block, self._now
+        assert block is not None
+
+        def now() -> float:
+            if asyncio._get_running_loop() is not block.loop:
+                self._check_loop(block)
+            return clock()
+
+        self._now = now
+        return self
+
     async def _let_sender_run(self) -> None:
         if in_trio():
             await super()._let_sender_run()
         else:
-            if self._block is not None:
-                self._check_loop(self._block)
             await asyncio.sleep(0)
 
     async def _abort_unheard(self, outcome: object) -> None:
@@ -51,16 +68,46 @@ class Producer(AsyncioClient, producer.Producer[producer.K, producer.V], in_call
 class Consumer(AsyncioClient, TrioConsumer[K, V], in_callers_task=("handle", "_handle_one")):
     """`barnabas.client.Consumer` for asyncio."""
 
+    _yield_at = 0.0
+
     async def __anext__(self) -> ConsumerRecord[K, V]:
         """The next record. Other tasks run only when a new batch is needed."""
         while True:
             record = next(self._reading.batch, None)
             if record is not None:
                 return record
-            if in_trio():
-                await self._reading.next_batch()
-            else:
-                await self._call(self._reading.next_batch, Consumer._return_unheard)
+            await self._go_to_next_batch()
+
+    async def next_batch(
+        self, max_records: int | None = None, max_wait: float | None = None
+    ) -> list[ConsumerRecord[K, V]] | None:
+        """The next list of `batches`, or None at the end of the iteration."""
+        if in_trio():
+            return await super().next_batch(max_records, max_wait)
+        records: list[ConsumerRecord[K, V]] | None
+        if max_records is not None or max_wait is not None:
+            records = await self._call(partial(super().next_batch, max_records, max_wait), Consumer._return_unheard)
+            return records
+        try:
+            while not (records := await self._reading.take_batch(self._go_to_next_batch)):
+                pass
+        except StopAsyncIteration:
+            return None
+        return records
+
+    async def _go_to_next_batch(self) -> None:
+        """A batch may have only one record, so trio is asked only if the consumer must wait."""
+        if in_trio():
+            await self._reading.next_batch()
+            return
+        if monotonic() >= self._yield_at:
+            await asyncio.sleep(0)
+            self._yield_at = monotonic() + _LONGEST_TURN
+        if self._block is not None:
+            self._check_loop(self._block)
+        self._reader = asyncio.current_task()
+        if not self._reading.is_open or not self._reading.next_batch_at_once():
+            await self._call(self._reading.next_batch, Consumer._return_unheard)
 
     async def _return_unheard(self, outcome: Any) -> None:
         """The next call returns the same records, or raises the same error."""
@@ -74,7 +121,7 @@ class Consumer(AsyncioClient, TrioConsumer[K, V], in_callers_task=("handle", "_h
         for place in starts.keys() & self.assignment:
             self._seek(place, starts[place])
 
-    _take_back: ClassVar = dict.fromkeys(("next_batch", "read", "next_columns", "read_columns"), _return_unheard)
+    _take_back: ClassVar = dict.fromkeys(("read", "next_columns", "read_columns"), _return_unheard)
 
 
 class GroupMembership(AsyncioClient, TrioMembership):

@@ -7,7 +7,7 @@ partition away waits a limited time until the user is done with the current reco
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from itertools import islice
 from math import inf
 from typing import Final, Generic
@@ -97,10 +97,17 @@ class BatchInHand(Generic[K, V]):
         finally:
             self._waiting = False
 
-    async def take_batch(self) -> list[ConsumerRecord[K, V]]:
-        """The rest of the current batch, or the next one. May be empty."""
+    def next_batch_at_once(self) -> bool:
+        """Like `next_batch`, but needs no task of trio, and finds only a batch that has been fetched."""
+        self._done()
+        self._visits += 1
+        self._came_back()
+        return self._find()
+
+    async def take_batch(self, next_batch: Callable[[], Awaitable[object]] | None = None) -> list[ConsumerRecord[K, V]]:
+        """The rest of the current batch, or the next one. May be empty. `next_batch` stands in for that method."""
         if self._position is None or self._handed:
-            await self.next_batch()
+            await (next_batch or self.next_batch)()
         records: list[ConsumerRecord[K, V]] = []
         self._hand_out(records, None)
         return records

@@ -50,7 +50,9 @@ def odd_ones_fail(value):
 
 
 @pytest.mark.parametrize("deserializer", [None, odd_ones_fail])
-@pytest.mark.parametrize("take", [one, Consumer.next_batch, lambda consumer: consumer.read(2)], ids=range(3))
+@pytest.mark.parametrize(
+    "take", [one, Consumer.next_batch, lambda c: c.next_batch(2), lambda c: c.read(2)], ids=range(4)
+)
 def test_a_read_that_is_cancelled_in_any_turn_loses_nothing(bootstrap, take, deserializer):
     async def main():
         topic, offsets = await topic_of(bootstrap, 30), []

@@ -72,8 +72,9 @@ def test_two_loops_take_turns_in_a_thread_and_each_step_has_its_own_task(bootstr
         for number in range(2):
             assert asyncio.run(round_trip(bootstrap)) == b"there and back"
             assert session.run(producer.send(f"turns-{id(producer)}", b"v", partition=0)).offset == number
-        with pytest.raises(ConfigurationError, match="another event loop"):
-            asyncio.run(producer.flush())
+        for call in (producer.flush, lambda: producer.send(f"turns-{id(producer)}", b"v")):
+            with pytest.raises(ConfigurationError, match="another event loop"):
+                asyncio.run(call())
         session.run(producer.__aexit__(None, None, None))
 
 
@@ -87,6 +88,23 @@ def test_a_client_that_is_left_open_closes_with_its_loop(bootstrap, waiting):
     asyncio.run(main())
     with blocking.Admin(bootstrap) as admin:
         assert admin.describe_groups(topic)[topic].state == "Empty"
+
+
+@pytest.mark.parametrize("take", [anext, Consumer.next_batch])
+def test_other_tasks_run_while_a_busy_task_reads_fetched_records(bootstrap, take):
+    async def main():
+        topic, turns = unique("t"), []
+        async with Producer(bootstrap) as producer, Consumer(bootstrap) as consumer:
+            for _ in range(5):
+                await producer.send(topic, b"v", partition=0)
+            await consumer.assign({(topic, 0): 0})
+            for number in range(5):
+                asyncio.get_running_loop().call_soon(turns.append, number)
+                await take(consumer)
+                assert turns[-1:] == [number]
+                sum(range(1_000_000))  # work that takes longer than a turn may
+
+    asyncio.run(main())
 
 
 def test_a_client_is_open_only_inside_its_block(bootstrap):
@@ -143,7 +161,7 @@ def test_callbacks_see_asyncio_and_the_context_of_the_block(bootstrap):
 
 
 def output_of(program, *arguments):
-    command = [sys.executable, "-X", "dev", "-c", program, *arguments]
+    command = [sys.executable, "-W", "error", "-c", program, *arguments]
     ended = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
     return ended.stdout + ended.stderr
 
