@@ -63,6 +63,8 @@ class Access:
     security: SecuritySettings = field(default_factory=_none, repr=False)
     registry: Mapping[str, str] = field(default_factory=dict, repr=False)
     """The settings for clients of a schema registry, under their own names."""
+    partitioner: str | None = None
+    """librdkafka's setting of this name, for producers."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +76,7 @@ class Settings:
     client_id: str | None = None
     security: SecuritySettings | None = field(default=None, repr=False)
     registry: Mapping[str, str] | None = field(default=None, repr=False)
+    partitioner: str | None = None
 
     def over(self, other: Settings) -> Settings:
         """These settings, with the missing ones taken from `other`."""
@@ -83,6 +86,7 @@ class Settings:
             self.client_id if self.client_id is not None else other.client_id,
             self.security if self.security is not None else other.security,
             self.registry if self.registry is not None else other.registry,
+            self.partitioner if self.partitioner is not None else other.partitioner,
         )
 
 
@@ -114,6 +118,7 @@ def resolve(asked: Asked, environment: Mapping[str, str] | None = None) -> Acces
         found.client_id if found.client_id is not None else DEFAULT_CLIENT_ID,
         found.security if found.security is not None else {},
         found.registry if found.registry is not None else {},
+        found.partitioner,
     )
 
 
@@ -207,8 +212,8 @@ def _check_names(path: Path, table: Mapping[str, Any], known: tuple[str, ...]) -
 def read_client_properties(path: Path) -> Settings:
     """The access to a cluster that a Kafka client properties file describes.
 
-    Settings for producers, consumers and the like are ignored. Security settings never are: see `security_properties`.
-    For misspelt names, see `client_names`.
+    Settings for producers, consumers and the like are ignored, except `partitioner`. Security settings never are: see
+    `security_properties`. For misspelt names, see `client_names`.
     """
     from barnabas.cli.connection.property_names import bootstrap_of, check_names  # noqa: PLC0415 - 20 ms
     from barnabas.server.settings.properties import read_properties  # noqa: PLC0415 - 20 ms
@@ -230,6 +235,7 @@ def read_client_properties(path: Path) -> Settings:
         values.get("client.id") or None,
         _security(path, values),
         {name: value for name, value in values.items() if name.startswith(_REGISTRY)} or None,
+        values.get("partitioner") or None,
     )
 
 

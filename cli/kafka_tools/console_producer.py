@@ -32,6 +32,7 @@ _PROPERTIES: Final[Known] = {
     "metadata.max.age.ms": ("metadata_max_age", seconds),
     "max.block.ms": ("max_block", seconds),
     "client.id": ("client_id", str),
+    "partitioner": ("partitioner", str),
 }
 _UNSUPPORTED: Final = ("interceptor.classes", "partitioner.class", "partitioner.ignore.keys", "transactional.id")
 _OPTIONS: Final[Mapping[str, str]] = {
@@ -85,6 +86,8 @@ def console_producer(arguments: Sequence[str]) -> None:
 async def _produce(access: Access, settings: dict[str, Any], target: Target) -> None:
     connecting: dict[str, Any] = {"client_id": "console-producer", "request_timeout": access.timeout}
     shared = {name: settings.pop(name) for name in (*connecting, "metadata_max_age") if name in settings}
+    if access.partitioner is not None:
+        settings.setdefault("partitioner", access.partitioner)
     max_block = settings.pop("max_block", math.inf)
     cluster = Cluster(access.bootstrap, **(connecting | shared), **access.security)
     settings.setdefault("delivery_timeout", max(access.timeout, cluster.request_timeout) + settings.get("linger", 0))

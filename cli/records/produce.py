@@ -8,7 +8,7 @@ from contextlib import aclosing
 from dataclasses import dataclass
 from enum import Enum
 from functools import partial
-from typing import Annotated, Final
+from typing import Annotated, Final, cast
 
 import typer
 
@@ -30,6 +30,8 @@ from barnabas.cli.terminal.progress import Progress, is_watched, progress_bar
 from barnabas.cli.terminal.streams import stdin_bytes, stdin_lines
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.errors import SerializationError
+from barnabas.client.partitioner import DEFAULT as DEFAULT_PARTITIONER
+from barnabas.client.partitioner import PartitionerName
 from barnabas.client.producer import Acks, Producer, Receipt
 from barnabas.client.serializer import TopicSerializer
 from barnabas.protocol.types import Buffer
@@ -157,6 +159,7 @@ async def _produce(
             request_timeout=access.timeout,
             client_id=access.client_id,
             value_serializer=serializer,
+            partitioner=cast(PartitionerName, access.partitioner or DEFAULT_PARTITIONER),  # the producer checks it
             **access.security,
         ) as producer,
         telling(producer, access),

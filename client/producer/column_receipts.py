@@ -57,6 +57,7 @@ class ColumnsReceipt:
         return self.result()
 
     async def _wait(self) -> None:
+        """A checkpoint, but only once for batches that have ended."""
         for run in self._runs:
             if run is self._runs[0] or not run.ended.is_set():
                 await run.ended.wait()

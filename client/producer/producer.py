@@ -293,6 +293,7 @@ class Producer(TrioClient, Generic[K, V]):
         """Send records like `send_columns`, but return a receipt at once. You may then change the lists.
 
         The call waits until `buffer_memory` has room for all records, or is empty. If you cancel it, none is sent.
+        Like `send_soon`, it is a checkpoint only once a batch.
         """
         if not self._open:
             raise ClientClosed(_NOT_OPEN)
@@ -303,7 +304,8 @@ class Producer(TrioClient, Generic[K, V]):
         return await self._send_plain(topic, given.plain(time.time_ns() // 1_000_000), partition)
 
     async def _send_plain(self, topic: str, records: Plain, partition: int | None) -> ColumnsReceipt:
-        await self._let_sender_run()
+        if self._sender.woken:
+            await self._let_sender_run()
         if not records.values:
             return ColumnsReceipt(topic, (), ())
         known = self.cluster.known_topic(topic, self._now())

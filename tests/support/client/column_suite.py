@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from contextlib import suppress
 
 import anyio
@@ -11,6 +12,7 @@ import pytest
 
 from barnabas.client import ConfigurationError, NewTopic
 from barnabas.client.partitioner import BY_NAME
+from tests.support.client.guide import GUIDE, run_example
 from tests.support.client.kinds import Admin, Consumer, Producer
 from tests.support.client.suite import PARTITIONS, new_topic, unique
 
@@ -133,6 +135,15 @@ async def check_keys_land_where_librdkafka_puts_them(bootstrap):
         async with Producer(bootstrap, partitioner=name) as producer:
             assert (await producer.send_columns(topic, keys, keys=keys)).partitions == expected, name
             assert (await producer.send(topic, b"", key=keys[-1])).partition == expected[-1], name
+
+
+def run_examples(bootstrap, kind):
+    """Those of the pages on columns and on statistics, in their order."""
+    for page in ("columns.md", "observing.md"):
+        examples = re.findall(r"```python\n(.*?)```", GUIDE.with_name(page).read_text(), re.DOTALL)
+        assert examples
+        for example in examples:
+            run_example(example, bootstrap, kind)
 
 
 CHECKS = {

@@ -8,8 +8,9 @@ from aiokafka.partitioner import murmur2 as aiokafka_murmur2
 from hypothesis import given
 from hypothesis import strategies as st
 
+from barnabas.client import ConfigurationError, Producer
 from barnabas.client.metadata import PartitionView, TopicView
-from barnabas.client.partitioner import StickyPartitioner, murmur2, partition_for_key
+from barnabas.client.partitioner import BY_NAME, Partitioner, StickyPartitioner, murmur2, partition_for_key
 from barnabas.protocol.errors import ErrorCode
 
 
@@ -67,3 +68,28 @@ def test_a_record_leaves_a_partition_that_lost_its_leader() -> None:
     assert sticky.partition(topic(1, 2), 10) == 0
     assert sticky.partition(topic(-1, 2), 10) == 1
     assert sticky.partition(topic(1, 2), 10) == 1
+
+
+@given(st.lists(st.lists(st.integers(1, 150), max_size=20), max_size=4))
+def test_many_records_without_keys_go_where_they_would_go_one_by_one(calls):
+    singly, together = (StickyPartitioner(100, random.Random(1).choice) for _ in range(2))
+    for sizes in calls:
+        assert together.partitions(topic(1, 1, 1), sizes) == [singly.partition(topic(1, 1, 1), size) for size in sizes]
+
+
+@pytest.mark.parametrize("name", BY_NAME)
+def test_only_the_random_variants_spread_records_without_keys(name):
+    partitioner = Partitioner(name, StickyPartitioner(1, random.Random(1).choice))
+    spread = [len(set(partitioner.partitions(topic(1, 1, 1), [key] * 9, [5] * 9))) > 1 for key in (None, b"", b"k")]
+    assert spread == [name.endswith("random"), name in ("random", "consistent_random"), name == "random"]
+
+
+@pytest.mark.parametrize("result", [-1, 3, True, "0", 1.0])
+def test_a_partitioner_must_name_a_partition_that_exists(result):
+    with pytest.raises(ConfigurationError, match="a number from 0 to 2"):
+        Partitioner(lambda *_: result, StickyPartitioner(1, min)).partition(topic(1, 1, 1), b"k", 5)
+
+
+def test_an_unknown_partitioner_is_refused():
+    with pytest.raises(ConfigurationError, match="one of murmur2_random, "):
+        Producer("127.0.0.1:9092", partitioner="crc32")
