@@ -161,15 +161,18 @@ class Cluster(TrioClient):
 
         `purpose`: requests that must not wait behind others use a connection of their own.
         """
-        key = ((node.host, node.port), purpose)
-        known = self._ready(key)
-        if known is not None and known.identity == (self.view.cluster_id, node.id):
+        if (known := self.ready(node, purpose=purpose)) is not None:
             return known  # skip the lock, which would cost each request a turn of the event loop
         try:
-            return await self._connection(key, node)
+            return await self._connection(((node.host, node.port), purpose), node)
         except WrongNode:
             self.view.forget_nodes(node.id)
             raise
+
+    def ready(self, node: Node, *, purpose: str = "") -> ClientConnection | None:
+        """The connection that `to` would return without waiting, or None."""
+        known = self._ready(((node.host, node.port), purpose))
+        return known if known is not None and known.identity == (self.view.cluster_id, node.id) else None
 
     def connected(self, node: Node, *, purpose: str = "") -> ClientConnection | None:
         """The connection to a broker for this purpose, if there is one."""

@@ -75,12 +75,13 @@ class RequestTimedOut(ConnectionLost):
 class Reply:
     """A request that was sent. `await reply.wait()` returns its response. Only one task may call it, once."""
 
-    __slots__ = ("_result", "_task", "request", "sent_at")
+    __slots__ = ("_callback", "_result", "_task", "request", "sent_at")
 
     def __init__(self, request: OpenRequest, sent_at: float) -> None:
         self.request: Final = request
         self.sent_at: Final = sent_at
         self._task: trio.lowlevel.Task | None = None
+        self._callback: Callable[[ResponseMessage | ConnectionLost], None] | None = None
         self._result: ResponseMessage | ConnectionLost | None = None
 
     async def wait(self) -> ResponseMessage:
@@ -99,9 +100,18 @@ class Reply:
             raise result
         return result
 
+    def then(self, callback: Callable[[ResponseMessage | ConnectionLost], None]) -> None:
+        """In place of `wait`, which needs a task: call this with the result. It must not raise or send."""
+        if self._result is None:
+            self._callback = callback
+        else:
+            callback(self._result)
+
     def finish(self, result: ResponseMessage | ConnectionLost) -> None:
         """Called by the connection with the result."""
         self._result = result
+        if self._callback is not None:
+            self._callback(result)
         if self._task is not None:
             trio.lowlevel.reschedule(self._task)
             self._task = None

@@ -10,11 +10,12 @@ import trio
 from barnabas.client.cluster import LAST_VERSION_WITH_NAMES, Cluster
 from barnabas.client.errors import BrokerError, ClientClosed, ClientError
 from barnabas.client.metadata import ClusterView, Node, nodes_of
-from barnabas.client.network.connection import CannotConnect, ConnectionLost
+from barnabas.client.network.connection import CannotConnect, ClientConnection, ConnectionLost
 from barnabas.client.offsets import Place
 from barnabas.client.producer.accumulator import Answer, Batch, Batcher, Verdict
 from barnabas.client.producer.receipts import Event, UnnoticedLosses
 from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.message import ResponseMessage
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.types import ZERO_UUID
@@ -138,6 +139,8 @@ class Sender:
         for leader, group in groups.items():
             if leader is None:
                 nursery.start_soon(self._find_leaders, group, nursery)
+            elif self._acks and (connection := self._cluster.ready(leader)) is not None:
+                self._ask(connection, leader, group)  # a task for it would cost three more turns of the event loop
             else:
                 nursery.start_soon(self._send, leader, group)
 
@@ -158,25 +161,44 @@ class Sender:
     async def _send(self, leader: Node, batches: list[Batch]) -> None:
         try:
             connection = await self._cluster.to(leader)
-            request = self._request([batch for batch in batches if batch.outcome is None])
-            by_id = all(topic.topic_id != ZERO_UUID for topic in request.topic_data)
-            version = None if by_id else LAST_VERSION_WITH_NAMES
-            if self._acks == 0:
-                connection.send_unanswered(request, version)
-                await connection.wait_sent()  # otherwise they would pile up here, and be lost when we close
-                self._answered({_name(batch): Answer(ErrorCode.NONE) for batch in batches}, batches)
+            if self._acks:
+                self._ask(connection, leader, batches)
                 return
-            response = await self._cluster.request(connection, request, ProduceResponse, version)
-        except ConnectionLost as error:
+            request = self._request([batch for batch in batches if batch.outcome is None])
+            connection.send_unanswered(request, _version(request))
+            await connection.wait_sent()  # otherwise they would pile up here, and be lost when we close
+        except (ConnectionLost, WireError, ClientError) as error:
+            self._failed(leader, batches, error)
+        else:
+            self._answered({_name(batch): Answer(ErrorCode.NONE) for batch in batches}, batches)
+
+    def _ask(self, connection: ClientConnection, leader: Node, batches: list[Batch]) -> None:
+        """Send a request that gets an answer. The connection reports the result."""
+        request = self._request([batch for batch in batches if batch.outcome is None])
+
+        def ended(result: ResponseMessage | ConnectionLost) -> None:
+            if isinstance(result, ConnectionLost):
+                self._failed(leader, batches, result)
+            else:
+                assert isinstance(result, ProduceResponse)
+                self._answered(_answers(request, result, self._cluster.view), batches)
+
+        try:
+            reply = connection.send(request, _version(request))
+        except (ConnectionLost, WireError) as error:
+            self._failed(leader, batches, error)
+        else:
+            reply.then(ended)
+
+    def _failed(self, leader: Node, batches: list[Batch], error: ConnectionLost | WireError | ClientError) -> None:
+        if isinstance(error, ConnectionLost):
             for batch in batches:
                 self._cluster.view.forget_leader(batch.topic, batch.partition)
             self._lost(batches, f"{leader}: {error}", was_sent=not isinstance(error, CannotConnect))
-        except WireError as error:
+        elif isinstance(error, WireError):
             self._refused(batches, BrokerError(error.code, str(leader), error.message))
-        except ClientError as error:
-            self._refused(batches, error)
         else:
-            self._answered(_answers(request, response, self._cluster.view), batches)
+            self._refused(batches, error)
 
     def _request(self, batches: Iterable[Batch]) -> ProduceRequest:
         topics: dict[str, ProduceRequest.TopicProduceData] = {}
@@ -226,6 +248,10 @@ class Sender:
 
 def _name(batch: Batch) -> Place:
     return batch.topic, batch.partition
+
+
+def _version(request: ProduceRequest) -> int | None:
+    return None if all(topic.topic_id != ZERO_UUID for topic in request.topic_data) else LAST_VERSION_WITH_NAMES
 
 
 def _answers(request: ProduceRequest, response: ProduceResponse, view: ClusterView) -> dict[Place, Answer]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.client import asyncio_page, group_suite, kinds
+from tests.support.client import asyncio_page, column_suite, group_suite, kinds
 from tests.support.client.guide import EXAMPLES, GIVEN, run_example
 from tests.support.client.kinds import KINDS
 from tests.support.kafka import apache_kafka
@@ -46,3 +46,13 @@ def test_classic_groups(bootstrap: str, name: str) -> None:
 def test_the_examples_for_groups_work(bootstrap: str) -> None:
     for example in group_suite.EXAMPLES:
         run_example(example, bootstrap)
+
+
+@pytest.mark.parametrize("name", column_suite.CHECKS)
+@pytest.mark.parametrize("kind", ["trio", *(pytest.param(each, marks=pytest.mark.proof) for each in KINDS[1:])])
+def test_columns_and_statistics(bootstrap: str, kind: str, name: str) -> None:
+    kinds.run(kind, column_suite.CHECKS[name], bootstrap)
+
+
+def test_the_examples_for_columns_and_statistics_work(bootstrap: str) -> None:
+    column_suite.run_examples(bootstrap, "trio")

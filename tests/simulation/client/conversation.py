@@ -254,9 +254,9 @@ def _position(consumer: Consumer, place: Place) -> int | None:
         return None
 
 
-def run_client_seed(seed: int) -> None:
+def run_client_seed(seed: int, kind: type[Conversation] = Conversation) -> None:
     """One conversation. AssertionError where a promise is broken."""
-    conversation = Conversation(seed)
+    conversation = kind(seed)
     try:
         scheduler.run(seed, conversation.run)
     except BaseExceptionGroup as group:

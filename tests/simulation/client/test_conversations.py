@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.simulation.client.columns import run_columns_seed
 from tests.simulation.client.conversation import run_client_seed
 from tests.simulation.client.dead_letters import run_dead_letter_seed
 
@@ -16,3 +17,8 @@ def test_clients_keep_their_promises(seed):
 @pytest.mark.parametrize("seed", [1, 2])
 def test_no_record_is_committed_before_its_dead_letter(seed):
     run_dead_letter_seed(seed)
+
+
+@pytest.mark.parametrize("seed", [1, 2])
+def test_clients_keep_their_promises_with_columns(seed):
+    run_columns_seed(seed)
