@@ -65,6 +65,7 @@ simulate-permissions: $(VENV)/installed-dev
 # The client library alone against unkind brokers of all releases of Apache Kafka since 2.1: SEEDS=n from FIRST=n on.
 simulate-clients: $(VENV)/installed-dev
 	$(BIN)/python -m tests.simulation.client.conversation $(or $(FIRST),1) $(or $(SEEDS),50)
+	$(BIN)/python -m tests.simulation.client.dead_letters $(or $(FIRST),1) $(or $(SEEDS),50)
 	$(BIN)/python -m tests.simulation.client.members $(or $(FIRST),1) $(or $(SEEDS),50)
 
 # Gives damaged batches to the compiled module, under sanitizers: SEEDS=n from FIRST=n on. It needs a C compiler and libasan.
