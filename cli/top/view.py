@@ -28,7 +28,8 @@ def draw(frame: Frame, lines: int | None) -> RenderableType:
         if lines is None
         else max(lines - _FRAME_LINES - len(frame.brokers) - _FAILURE_LINES * len(frame.failures), 0)
     )
-    groups = sorted((*frame.groups, *frame.share_groups), key=lambda row: -row.lag)
+    groups: list[GroupRow | ShareGroupRow] = [*frame.groups, *frame.share_groups]
+    groups.sort(key=lambda row: -row.lag)
     for_topics = None if room is None else max(room - min(len(groups), room // 2), _LEAST_ROWS)
     for_groups = None if room is None else max(room - min(len(frame.topics), for_topics or 0), _LEAST_ROWS)
     parts: list[RenderableType] = [_summary(frame), _brokers(frame.brokers), _topics(frame.topics[:for_topics])]

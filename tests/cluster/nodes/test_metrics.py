@@ -18,6 +18,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from barnabas.client.blocking import Admin
 from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.protocol.messages.share_fetch import ShareFetchResponse
+from barnabas.protocol.types import parse_uuid
 from barnabas.registry.log.reader import LogReader
 from barnabas.registry.rest.metrics import RequestStatistics, add_registry_metrics
 from barnabas.registry.state import State
@@ -199,7 +200,7 @@ def test_a_share_group_shows_with_its_records_in_flight_also_in_top(running: Clu
     produce(running.bootstrap, topic, 10)
     with Admin(running.bootstrap) as admin:
         assert admin.alter_share_group_offsets("queue", {(topic, 0): 4}) == {(topic, 0): None}
-        topic_id = admin.describe_topics([topic])[topic].topic_id
+        topic_id = parse_uuid(admin.describe_topics([topic])[topic].topic_id)
     eventually(lambda: total(running.brokers, "barnabas_share_group_lag", group="queue", topic=topic) == 6)
     with Wire(leader_address(running.bootstrap, topic)) as wire:
         request = share_fetch("queue", "m", 0, topic_id, max_records=2, share_acquire_mode=1)

@@ -75,11 +75,17 @@ def test_a_cluster_is_upgraded_node_by_node(
             assert (code, "only supports versions 30-30" in said) == (1, True), said
         else:
             assert code == 0, said
+            code, said = barnabas("features", "upgrade")
+            assert (code, "does not support this feature" in said) == (1, True), said
 
         restart(cluster, first, "previous", load)
         for node in (first, second, old):
             restart(cluster, node, "this", load)
+        queue = ("share", "reset-offsets", "queue", "--topic", TOPIC, "--to-earliest", "--execute")
+        code, said = barnabas(*queue)
+        assert (code, "run barnabas features upgrade" in said) == (1, True), said
         assert barnabas("features", "upgrade")[0] == 0
+        eventually(lambda: barnabas(*queue)[0] == 0)
         assert barnabas("quota", "set", "producer_byte_rate=1MB", "--user", "alice")[0] == 0
         load.wait_for_acks(SOME)
     check(cluster.bootstrap, TOPIC, load.history, PARTITIONS)
