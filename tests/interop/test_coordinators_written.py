@@ -1,4 +1,4 @@
-"""Apache Kafka's dump tool reads what coordinators wrote: groups of both protocols, offsets, transactions."""
+"""Apache Kafka's dump tool reads what coordinators wrote: groups of several protocols, offsets, transactions."""
 
 from __future__ import annotations
 
@@ -10,8 +10,12 @@ from typing import Any
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+from barnabas.protocol.messages.streams_group_heartbeat import StreamsGroupHeartbeatResponse
 from barnabas.testing import cluster
+from tests.support.clusters.wire import Wire
+from tests.support.coordinators.streams_threads import StreamThread, part, topology
 from tests.support.kafka.tools import Tools
+from tests.support.waiting import eventually
 from tests.support.workloads.producer import SETTLE_SECONDS
 
 pytestmark = pytest.mark.cluster
@@ -46,6 +50,19 @@ def use_everything(bootstrap: str, protocol: str) -> str:
     return member
 
 
+def run_a_stream_thread(bootstrap: str) -> None:
+    """It gets its task, and leaves."""
+    thread = StreamThread("application", "thread", topology(part("0", "read", stores=["changelog"])))
+
+    def has_task() -> bool:
+        thread.hear(wire.ask(thread.request(), 1, StreamsGroupHeartbeatResponse))
+        return bool(thread.told)
+
+    with Wire(bootstrap) as wire:
+        eventually(has_task)
+        assert not wire.ask(thread.request(member_epoch=-1), 1, StreamsGroupHeartbeatResponse).error_code
+
+
 def records(tools: Tools, directory: Path, topic: str, decoder: str) -> list[tuple[dict[str, Any], Any]]:
     """Keys and values of all records of a topic, as the tool prints them; None is a tombstone."""
     files = [file for file in sorted(directory.glob(f"{topic}-*/*.log")) if file.stat().st_size]
@@ -62,6 +79,7 @@ def test_the_dump_tool_reads_the_coordinators_topics(tools: Tools, tmp_path: Pat
         producer.produce("read", b"value")
         assert producer.flush(SETTLE_SECONDS) == 0
         members = {protocol: use_everything(running.bootstrap, protocol) for protocol in ("classic", "consumer")}
+        run_a_stream_thread(running.bootstrap)
         (broker,) = running.brokers
     of_groups = records(tools, broker.directory, "__consumer_offsets", "--offsets-decoder")
     offsets = [(key["data"]["group"], value["data"]["offset"]) for key, value in of_groups if key["type"] == "1"]
@@ -77,7 +95,23 @@ def test_the_dump_tool_reads_the_coordinators_topics(tools: Tools, tmp_path: Pat
     joined = [value for key, value in of_groups if key["type"] == "5"]
     assert joined[0]["data"]["subscribedTopicNames"] == ["read"]
     assert joined[-1] is None, "it has left"
-    assert {key["type"] for key, _ in of_groups} >= {"1", "2", "3", "5", "6", "7", "8"}
+    assert {key["type"] for key, _ in of_groups} >= {
+        "1",
+        "2",
+        "3",
+        "5",
+        "6",
+        "7",
+        "8",
+        "17",
+        "19",
+        "20",
+        "21",
+        "22",
+        "23",
+    }
+    *_, reached, left = (value for key, value in of_groups if key["type"] == "22")
+    assert (reached["data"]["activeTasks"][0]["partitions"], left) == ([0], None)
 
     of_transactions = records(tools, broker.directory, "__transaction_state", "--transaction-log-decoder")
     for protocol in members:

@@ -1,8 +1,8 @@
 """Java's Kafka Streams on Barnabas: exactly once, with both group protocols, whatever is killed.
 
-Two instances count numbers through a repartition topic and a store with a standby. They use the classic protocol, then
-the streams protocol, and then the classic one again, always in the same group. With SOAK, each stage goes on for so
-many seconds, and the classic stages kill too.
+An application counts numbers through a repartition topic and a store with a standby. It starts with the classic
+protocol, and moves to the streams protocol, where brokers and instances are killed. With SOAK, they are killed under
+both protocols for so many seconds, and the application also moves back.
 """
 
 from __future__ import annotations
@@ -17,7 +17,8 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.client.blocking import Consumer
+from barnabas.client.admin import GroupDescription
+from barnabas.client.blocking import Admin, Consumer
 from barnabas.testing.processes import Cluster
 from tests.interop.clients import builds
 from tests.interop.clients.test_client_transactions import killed_broker, leader_for
@@ -28,7 +29,7 @@ from tests.support.workloads.producer import Load, create_topic, leader_of, wait
 
 pytestmark = pytest.mark.cluster
 
-GROUP, SOURCE, TARGET = "counts", "counts-in", "counts-out"
+GROUP, SOURCE, TARGET, REPARTITION = "counts", "counts-in", "counts-out", "counts-digits-repartition"
 PARTITIONS = 2
 SOAKS = float(os.environ.get("SOAK", "0")) > 0
 SETTINGS = {
@@ -137,30 +138,44 @@ def test_counts_are_exact_with_both_protocols_whatever_is_killed(
 
     with Load(barnabas.bootstrap, SOURCE, partitions=PARTITIONS, rate=100) as load:
         load.wait_for_acks(20)
-        for protocol in ("classic", "streams", "classic", "streams") if SOAKS else ("classic", "streams"):
-            application.start(protocol)
-            if protocol == "streams" or SOAKS:
-                application.start(protocol)
-                kill_one_after_another(application, barnabas, protocol)
+        if SOAKS:
+            run_two_and_kill(application, barnabas, "classic")
+        else:
+            application.start("classic")
             application.wait_for_progress()
-            if protocol == "streams":
-                members = tool("--describe", "--group", GROUP, "--members")
-                assert (members.count("ACTIVE:"), members.count("STANDBY:")) == (2, 2), members
-                assert "Stable" in tool("--describe", "--group", GROUP, "--state")
-                assert f"{GROUP}-digits-repartition" in tool("--describe", "--group", GROUP, "--offsets")
+        application.close()
+        run_two_and_kill(application, barnabas, "streams")
+        if SOAKS:
             application.close()
-    application.start("classic" if SOAKS else "streams")
+            application.start("classic")
+            application.wait_for_progress()
+            application.close()
+            application.start("streams")
+            application.start("streams")
     application.wait_for_progress()
+
+    eventually(lambda: "Stable" in tool("--describe", "--group", GROUP, "--state"))
+    members = tool("--describe", "--group", GROUP, "--members")
+    assert (members.count("ACTIVE:"), members.count("STANDBY:")) == (2, 2), members
+    assert REPARTITION in tool("--describe", "--group", GROUP, "--offsets")
+    with Admin(barnabas.bootstrap) as admin:
+        described = admin.describe_groups([GROUP])[GROUP]
+    assert isinstance(described, GroupDescription)
+    read = sorted(place for member in described.members for place in member.assigned)
+    assert (described.type, read) == ("streams", [*itertools.product((REPARTITION, SOURCE), range(PARTITIONS))])
+
     application.close()
     assert application.counted() == application.wanted()
-    if not SOAKS:
-        assert GROUP in tool("--list").split()
-        assert SOURCE in tool("--reset-offsets", "--group", GROUP, "--all-input-topics", "--to-earliest", "--execute")
-        tool("--delete", "--group", GROUP, "--delete-all-internal-topics")
-        assert GROUP not in tool("--list").split()
+    assert GROUP in tool("--list").split()
+    assert SOURCE in tool("--reset-offsets", "--group", GROUP, "--all-input-topics", "--to-earliest", "--execute")
+    tool("--delete", "--group", GROUP, "--delete-all-internal-topics")
+    assert GROUP not in tool("--list").split()
 
 
-def kill_one_after_another(application: Application, barnabas: Cluster, protocol: str) -> None:
+def run_two_and_kill(application: Application, barnabas: Cluster, protocol: str) -> None:
+    """Brokers and instances die in turn."""
+    application.start(protocol)
+    application.start(protocol)
     application.wait_for_progress()
     for number in rounds(2):
         if number % 2:
