@@ -10,33 +10,27 @@ from __future__ import annotations
 import atexit
 import logging
 import os
-import sys
 import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager, suppress
-from functools import partial, wraps
+from contextlib import contextmanager, suppress
+from functools import partial
 from multiprocessing import parent_process, util
-from typing import TYPE_CHECKING, Any, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Final, Generic, Self, TypeVar, Unpack
 
 import trio
 
 from barnabas.client.admin.admin import Admin as AsyncAdmin
 from barnabas.client.arguments import nouns
 from barnabas.client.arguments.rules import wrong
-from barnabas.client.blocking.callbacks import in_threads
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
 from barnabas.client.blocking.columns import ColumnsReceipt
+from barnabas.client.blocking.consumer import Consumer as Consumer
+from barnabas.client.blocking.methods import looks, waits
 from barnabas.client.blocking.outbox import Outbox, Parcel
-from barnabas.client.columns import Columns
-from barnabas.client.consumer.consumer import Consumer as AsyncConsumer
-from barnabas.client.consumer.in_columns import MAX_IN_COLUMNS
-from barnabas.client.consumer.iteration import MAX_RECORDS
-from barnabas.client.consumer.observing import Traceable
 from barnabas.client.errors import ClientClosed, ClientError
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.groups.member import Generation
 from barnabas.client.offsets import Place
-from barnabas.client.positions import ConsumerRecord
 from barnabas.client.producer.column_receipts import ColumnsMetadata
 from barnabas.client.producer.columns import Given, HeaderColumn, TimestampColumn
 from barnabas.client.producer.producer import Producer as AsyncProducer
@@ -50,37 +44,14 @@ if TYPE_CHECKING:
     from datetime import datetime
     from multiprocessing.util import Finalize
 
-    from barnabas.client.blocking.settings import ConsumerSettings, ProducerSettings, ReadK, ReadV, WriteK, WriteV
+    from barnabas.client.blocking.settings import ProducerSettings, WriteK, WriteV
     from barnabas.client.cluster import Bootstrap
-    from barnabas.client.dead_letters.policy import DeadLetters
     from barnabas.client.producer.offset_source import OffsetSource
 else:
-    ReadK, ReadV, WriteK, WriteV = (TypeVar(name) for name in ("ReadK", "ReadV", "WriteK", "WriteV"))
+    WriteK, WriteV = (TypeVar(name) for name in ("WriteK", "WriteV"))
 
 _log: Final = logging.getLogger("barnabas.client")
-P = ParamSpec("P")
 T = TypeVar("T")
-Records = TypeVar("Records", bound=list[Any] | Columns[Any, Any] | None)
-
-
-def _waits(method: Callable[Concatenate[Any, P], Awaitable[T]]) -> Callable[Concatenate[BlockingClient[Any], P], T]:
-    """The blocking form of a trio client's async method."""
-
-    @wraps(method)
-    def call(self: BlockingClient[Any], /, *arguments: P.args, **named: P.kwargs) -> T:
-        return self._thread.call(lambda client: method(client, *arguments, **named))
-
-    return call
-
-
-def _looks(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[BlockingClient[Any], P], T]:
-    """The blocking form of a trio client's plain method."""
-
-    @wraps(method)
-    def call(self: BlockingClient[Any], /, *arguments: P.args, **named: P.kwargs) -> T:
-        return self._thread.look(lambda client: method(client, *arguments, **named))
-
-    return call
 
 
 class Receipt:
@@ -289,7 +260,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         records = given.plain(time.time_ns() // 1_000_000)
         return ColumnsReceipt(thread, self._call(lambda producer: producer._send_plain(topic, records, partition)))
 
-    statistics = _looks(AsyncProducer.statistics)
+    statistics = looks(AsyncProducer.statistics)
 
     def flush(self) -> None:
         """Wait until every record that was sent is acknowledged or has failed."""
@@ -354,154 +325,6 @@ async def _nothing(_: object) -> None:
     """Does nothing: a call that only waits for all earlier ones."""
 
 
-class Consumer(BlockingClient[AsyncConsumer[Any, Any]], Generic[ReadK, ReadV]):
-    """Takes the arguments of `barnabas.client.Consumer`. Only one thread at a time may iterate.
-
-    A plain rebalance callback or method of an assignor runs in a thread of its own, and may call the consumer.
-    """
-
-    def __init__(self, bootstrap: Bootstrap, **settings: Unpack[ConsumerSettings[ReadK, ReadV]]) -> None:
-        others = in_threads(settings, "on_assigned", "on_revoked", "on_lost")
-        super().__init__(
-            partial(AsyncConsumer, nouns.bootstrap(bootstrap, "bootstrap"), **others),
-            why_not_in_child="two processes cannot share a consumer's partitions",
-        )
-
-    def close(self) -> None:
-        """Do what the end of the `with` block does. While an exception is being handled, as in `finally`, the current
-        record counts as not processed.
-        """
-        self._close(None if sys.exception() is None else ClientClosed("the consumer was closed after an error"))
-
-    subscribe = _looks(AsyncConsumer.subscribe)
-    unsubscribe = _looks(AsyncConsumer.unsubscribe)
-    enforce_rebalance = _looks(AsyncConsumer.enforce_rebalance)
-    assign = _waits(AsyncConsumer.assign)
-    assign_committed = _waits(AsyncConsumer.assign_committed)
-    position = _looks(AsyncConsumer.position)
-    seek = _looks(AsyncConsumer.seek)
-    pause = _looks(AsyncConsumer.pause)
-    resume = _looks(AsyncConsumer.resume)
-    offsets = _waits(AsyncConsumer.offsets)
-    lag = _waits(AsyncConsumer.lag)
-    commit = _waits(AsyncConsumer.commit)
-    committed = _waits(AsyncConsumer.committed)
-    rewind = _waits(AsyncConsumer.rewind)
-    consumed = _looks(AsyncConsumer.consumed)
-    consumed_in_transaction = _looks(AsyncConsumer.consumed_in_transaction)
-    with_epochs = _looks(AsyncConsumer.with_epochs)
-    settle = _looks(AsyncConsumer.settle)
-    statistics = _looks(AsyncConsumer.statistics)
-
-    @property
-    def assignment(self) -> set[Place]:
-        """The partitions that are read."""
-        return self._thread.look(lambda consumer: consumer.assignment)
-
-    @property
-    def group_metadata(self) -> tuple[str, Generation]:
-        """The group and this consumer's identity in it, which a transaction needs to commit offsets."""
-        return self._thread.look(lambda consumer: consumer.group_metadata)
-
-    def handle(
-        self, handler: Callable[[ConsumerRecord[ReadK, ReadV]], object], dead_letters: DeadLetters | str
-    ) -> None:
-        """Call `handler` in this thread with each record, as `barnabas.client.Consumer.handle` does."""
-        from barnabas.client.blocking.handled import handle_records  # noqa: PLC0415 - saves 20 ms at start
-
-        handle_records(self._thread, self, handler, dead_letters)
-
-    def __iter__(self) -> Self:
-        return self
-
-    def __next__(self) -> ConsumerRecord[ReadK, ReadV]:
-        """The next record. It comes straight from the trio consumer, which therefore knows the one in hand."""
-        thread = self._opened
-        if thread is None or not thread.is_here:
-            thread = self._thread
-        reading = thread.client._reading
-        while True:
-            try:
-                with thread.turn:
-                    record = next(reading.batch, None)
-            except ClientError:
-                raise
-            except BaseException:  # Ctrl-C, or whatever a signal handler raises, may have ended the batch's generator
-                with suppress(ClientClosed):
-                    thread.look(AsyncConsumer._read_again)
-                raise
-            if record is not None:
-                return record
-            try:
-                thread.call(_next_batch)
-            except StopAsyncIteration:
-                raise StopIteration from None
-
-    def batches(
-        self, max_records: int | None = None, max_wait: float | None = None
-    ) -> Iterator[list[ConsumerRecord[ReadK, ReadV]]]:
-        """Iterate over lists of records, as `barnabas.client.Consumer.batches` does."""
-        return iter(partial(self.next_batch, max_records, max_wait), None)
-
-    def next_batch(
-        self, max_records: int | None = None, max_wait: float | None = None
-    ) -> list[ConsumerRecord[ReadK, ReadV]] | None:
-        """The next list of `batches`, or None at the end of the iteration."""
-        return self._take(lambda consumer: consumer.next_batch(max_records, max_wait))
-
-    def read(self, max_records: int = MAX_RECORDS, max_wait: float = 1.0) -> list[ConsumerRecord[ReadK, ReadV]]:
-        """Up to `max_records` records as soon as there are any. Empty if none arrives within `max_wait` seconds."""
-        return self._take(lambda consumer: consumer.read(max_records, max_wait))
-
-    def columns(self, max_records: int = MAX_IN_COLUMNS) -> Iterator[Columns[ReadK, ReadV]]:
-        """Iterate over records as columns, as `barnabas.client.Consumer.columns` does."""
-        return iter(partial(self.next_columns, max_records), None)
-
-    def next_columns(self, max_records: int = MAX_IN_COLUMNS) -> Columns[ReadK, ReadV] | None:
-        """The next item of `columns`, or None at the end of the iteration."""
-        return self._take(lambda consumer: consumer.next_columns(max_records))
-
-    def read_columns(self, max_records: int = MAX_IN_COLUMNS, max_wait: float = 1.0) -> Columns[ReadK, ReadV] | None:
-        """Like `next_columns`, but also returns None if no record arrives within `max_wait` seconds."""
-        return self._take(lambda consumer: consumer.read_columns(max_records, max_wait))
-
-    def traced(self, records: Traceable) -> AbstractContextManager[None]:
-        """`with consumer.traced(record):` continues the producer's trace in the block, as an OpenTelemetry span."""
-        return self._thread.client.traced(records)
-
-    def _take(self, ask: Callable[[AsyncConsumer[Any, Any]], Awaitable[Records]]) -> Records:
-        """Get a list or columns. If the caller is interrupted too late to cancel that, they are read again."""
-        thread = self._thread
-        taken: list[Any] = []
-
-        async def take(consumer: AsyncConsumer[Any, Any]) -> Records:
-            records = await ask(consumer)
-            if records:
-                taken.append(records)
-            return records
-
-        try:
-            return thread.call(take)
-        except BaseException:
-            if taken:
-                with suppress(ClientClosed):
-                    thread.look(partial(_give_back, taken[0]))
-            raise
-
-
-def _next_batch(consumer: AsyncConsumer[Any, Any]) -> Awaitable[bool]:
-    return consumer._reading.next_batch()
-
-
-def _give_back(records: list[ConsumerRecord[Any, Any]] | Columns[Any, Any], consumer: AsyncConsumer[Any, Any]) -> None:
-    if isinstance(records, Columns):
-        firsts = {(records.topic, records.partition): records.offsets[0]}
-    else:
-        firsts = {(record.topic, record.partition): record.offset for record in reversed(records)}
-    for place in firsts.keys() & consumer.assignment:
-        consumer.seek(*place, firsts[place])
-
-
 class Admin(BlockingClient[AsyncAdmin]):
     """Takes the arguments of `barnabas.client.Admin`. A forked child gets connections of its own."""
 
@@ -512,60 +335,60 @@ class Admin(BlockingClient[AsyncAdmin]):
         """Run an async function that takes the trio admin client, and return its result."""
         return self._thread.call(ask)
 
-    statistics = _looks(AsyncAdmin.statistics)
-    describe_cluster = _waits(AsyncAdmin.describe_cluster)
-    list_topics = _waits(AsyncAdmin.list_topics)
-    describe_topics = _waits(AsyncAdmin.describe_topics)
-    create_topics = _waits(AsyncAdmin.create_topics)
-    delete_topics = _waits(AsyncAdmin.delete_topics)
-    create_partitions = _waits(AsyncAdmin.create_partitions)
-    describe_configs = _waits(AsyncAdmin.describe_configs)
-    alter_configs = _waits(AsyncAdmin.alter_configs)
-    list_offsets = _waits(AsyncAdmin.list_offsets)
-    delete_records = _waits(AsyncAdmin.delete_records)
-    list_groups = _waits(AsyncAdmin.list_groups)
-    describe_groups = _waits(AsyncAdmin.describe_groups)
-    group_offsets = _waits(AsyncAdmin.group_offsets)
-    alter_group_offsets = _waits(AsyncAdmin.alter_group_offsets)
-    offsets_of_groups = _waits(AsyncAdmin.offsets_of_groups)
-    remove_members = _waits(AsyncAdmin.remove_members)
-    delete_groups = _waits(AsyncAdmin.delete_groups)
-    delete_group_offsets = _waits(AsyncAdmin.delete_group_offsets)
-    list_share_groups = _waits(AsyncAdmin.list_share_groups)
-    describe_share_groups = _waits(AsyncAdmin.describe_share_groups)
-    share_group_offsets = _waits(AsyncAdmin.share_group_offsets)
-    alter_share_group_offsets = _waits(AsyncAdmin.alter_share_group_offsets)
-    delete_share_group_offsets = _waits(AsyncAdmin.delete_share_group_offsets)
-    delete_share_groups = _waits(AsyncAdmin.delete_share_groups)
-    list_transactions = _waits(AsyncAdmin.list_transactions)
-    describe_transactions = _waits(AsyncAdmin.describe_transactions)
-    describe_producers = _waits(AsyncAdmin.describe_producers)
-    find_hanging_transactions = _waits(AsyncAdmin.find_hanging_transactions)
-    abort_transaction = _waits(AsyncAdmin.abort_transaction)
-    fence_producers = _waits(AsyncAdmin.fence_producers)
-    elect_leaders = _waits(AsyncAdmin.elect_leaders)
-    alter_partition_reassignments = _waits(AsyncAdmin.alter_partition_reassignments)
-    list_partition_reassignments = _waits(AsyncAdmin.list_partition_reassignments)
-    describe_topic_partitions = _waits(AsyncAdmin.describe_topic_partitions)
-    list_config_resources = _waits(AsyncAdmin.list_config_resources)
-    describe_features = _waits(AsyncAdmin.describe_features)
-    update_features = _waits(AsyncAdmin.update_features)
-    describe_users = _waits(AsyncAdmin.describe_users)
-    set_password = _waits(AsyncAdmin.set_password)
-    remove_password = _waits(AsyncAdmin.remove_password)
-    create_delegation_token = _waits(AsyncAdmin.create_delegation_token)
-    describe_delegation_tokens = _waits(AsyncAdmin.describe_delegation_tokens)
-    renew_delegation_token = _waits(AsyncAdmin.renew_delegation_token)
-    end_delegation_token = _waits(AsyncAdmin.end_delegation_token)
-    create_acls = _waits(AsyncAdmin.create_acls)
-    describe_acls = _waits(AsyncAdmin.describe_acls)
-    delete_acls = _waits(AsyncAdmin.delete_acls)
-    describe_quotas = _waits(AsyncAdmin.describe_quotas)
-    alter_quotas = _waits(AsyncAdmin.alter_quotas)
-    unregister_broker = _waits(AsyncAdmin.unregister_broker)
-    describe_log_dirs = _waits(AsyncAdmin.describe_log_dirs)
-    move_replicas = _waits(AsyncAdmin.move_replicas)
-    describe_quorum = _waits(AsyncAdmin.describe_quorum)
-    add_raft_voter = _waits(AsyncAdmin.add_raft_voter)
-    remove_raft_voter = _waits(AsyncAdmin.remove_raft_voter)
-    unregister_controller = _waits(AsyncAdmin.unregister_controller)
+    statistics = looks(AsyncAdmin.statistics)
+    describe_cluster = waits(AsyncAdmin.describe_cluster)
+    list_topics = waits(AsyncAdmin.list_topics)
+    describe_topics = waits(AsyncAdmin.describe_topics)
+    create_topics = waits(AsyncAdmin.create_topics)
+    delete_topics = waits(AsyncAdmin.delete_topics)
+    create_partitions = waits(AsyncAdmin.create_partitions)
+    describe_configs = waits(AsyncAdmin.describe_configs)
+    alter_configs = waits(AsyncAdmin.alter_configs)
+    list_offsets = waits(AsyncAdmin.list_offsets)
+    delete_records = waits(AsyncAdmin.delete_records)
+    list_groups = waits(AsyncAdmin.list_groups)
+    describe_groups = waits(AsyncAdmin.describe_groups)
+    group_offsets = waits(AsyncAdmin.group_offsets)
+    alter_group_offsets = waits(AsyncAdmin.alter_group_offsets)
+    offsets_of_groups = waits(AsyncAdmin.offsets_of_groups)
+    remove_members = waits(AsyncAdmin.remove_members)
+    delete_groups = waits(AsyncAdmin.delete_groups)
+    delete_group_offsets = waits(AsyncAdmin.delete_group_offsets)
+    list_share_groups = waits(AsyncAdmin.list_share_groups)
+    describe_share_groups = waits(AsyncAdmin.describe_share_groups)
+    share_group_offsets = waits(AsyncAdmin.share_group_offsets)
+    alter_share_group_offsets = waits(AsyncAdmin.alter_share_group_offsets)
+    delete_share_group_offsets = waits(AsyncAdmin.delete_share_group_offsets)
+    delete_share_groups = waits(AsyncAdmin.delete_share_groups)
+    list_transactions = waits(AsyncAdmin.list_transactions)
+    describe_transactions = waits(AsyncAdmin.describe_transactions)
+    describe_producers = waits(AsyncAdmin.describe_producers)
+    find_hanging_transactions = waits(AsyncAdmin.find_hanging_transactions)
+    abort_transaction = waits(AsyncAdmin.abort_transaction)
+    fence_producers = waits(AsyncAdmin.fence_producers)
+    elect_leaders = waits(AsyncAdmin.elect_leaders)
+    alter_partition_reassignments = waits(AsyncAdmin.alter_partition_reassignments)
+    list_partition_reassignments = waits(AsyncAdmin.list_partition_reassignments)
+    describe_topic_partitions = waits(AsyncAdmin.describe_topic_partitions)
+    list_config_resources = waits(AsyncAdmin.list_config_resources)
+    describe_features = waits(AsyncAdmin.describe_features)
+    update_features = waits(AsyncAdmin.update_features)
+    describe_users = waits(AsyncAdmin.describe_users)
+    set_password = waits(AsyncAdmin.set_password)
+    remove_password = waits(AsyncAdmin.remove_password)
+    create_delegation_token = waits(AsyncAdmin.create_delegation_token)
+    describe_delegation_tokens = waits(AsyncAdmin.describe_delegation_tokens)
+    renew_delegation_token = waits(AsyncAdmin.renew_delegation_token)
+    end_delegation_token = waits(AsyncAdmin.end_delegation_token)
+    create_acls = waits(AsyncAdmin.create_acls)
+    describe_acls = waits(AsyncAdmin.describe_acls)
+    delete_acls = waits(AsyncAdmin.delete_acls)
+    describe_quotas = waits(AsyncAdmin.describe_quotas)
+    alter_quotas = waits(AsyncAdmin.alter_quotas)
+    unregister_broker = waits(AsyncAdmin.unregister_broker)
+    describe_log_dirs = waits(AsyncAdmin.describe_log_dirs)
+    move_replicas = waits(AsyncAdmin.move_replicas)
+    describe_quorum = waits(AsyncAdmin.describe_quorum)
+    add_raft_voter = waits(AsyncAdmin.add_raft_voter)
+    remove_raft_voter = waits(AsyncAdmin.remove_raft_voter)
+    unregister_controller = waits(AsyncAdmin.unregister_controller)

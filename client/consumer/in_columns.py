@@ -61,4 +61,6 @@ class InColumns(ConsumerParts[K, V]):
             while (columns := await self._reading.take_columns(most, until)) is not None:
                 if columns.offsets:
                     return columns
+                if trio.current_time() >= until:
+                    break  # there were only control records and aborted ones
         return None

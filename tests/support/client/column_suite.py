@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import re
 from contextlib import suppress
@@ -93,6 +94,18 @@ async def check_columns_of_a_batch_that_is_too_large_keep_their_offsets(bootstra
     assert [row[2] for row in rows.values()] == values[:33] + values[34:]
 
 
+async def check_cancelled_calls_lose_no_columns(bootstrap):
+    topic, values = await new_topic(bootstrap, partitions=1, records=120), []
+    async with Consumer(bootstrap, fetch_max_wait=0.01) as consumer:
+        await consumer.assign({(topic, 0): 0}, stop_at_end=True)
+        for turn in itertools.count():
+            with anyio.move_on_after(turn % 20 * 0.0001 if turn % 3 else 60):
+                if (columns := await consumer.next_columns(5)) is None:
+                    break
+                values += columns.values
+    assert values == [b"%d" % number for number in range(120)]
+
+
 async def check_statistics_count_what_happened(bootstrap):
     topic, group = await new_topic(bootstrap, partitions=1), unique("g")
     async with Producer(bootstrap) as producer:
@@ -150,5 +163,6 @@ CHECKS = {
     "columns": check_columns_go_where_single_records_go,
     "columns: exactly once": check_columns_are_processed_exactly_once,
     "columns: too large": check_columns_of_a_batch_that_is_too_large_keep_their_offsets,
+    "columns: cancelled": check_cancelled_calls_lose_no_columns,
     "statistics": check_statistics_count_what_happened,
 }

@@ -1,0 +1,32 @@
+"""Makes the methods of a blocking client from those of its trio client."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from functools import wraps
+from typing import Any, Concatenate, ParamSpec, TypeVar
+
+from barnabas.client.blocking.client_thread import BlockingClient
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+def waits(method: Callable[Concatenate[Any, P], Awaitable[T]]) -> Callable[Concatenate[BlockingClient[Any], P], T]:
+    """The blocking form of a trio client's async method."""
+
+    @wraps(method)
+    def call(self: BlockingClient[Any], /, *arguments: P.args, **named: P.kwargs) -> T:
+        return self._thread.call(lambda client: method(client, *arguments, **named))
+
+    return call
+
+
+def looks(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[BlockingClient[Any], P], T]:
+    """The blocking form of a trio client's plain method."""
+
+    @wraps(method)
+    def call(self: BlockingClient[Any], /, *arguments: P.args, **named: P.kwargs) -> T:
+        return self._thread.look(lambda client: method(client, *arguments, **named))
+
+    return call
