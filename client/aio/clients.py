@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 from time import monotonic
-from typing import Any, ClassVar, Final, Self
+from typing import Any, ClassVar, Final, Self, cast
 
 from barnabas.client.admin.admin import Admin as TrioAdmin
 from barnabas.client.aio.asyncio_client import AsyncioClient
@@ -84,10 +84,9 @@ class Consumer(AsyncioClient, TrioConsumer[K, V], in_callers_task=("handle", "_h
         """The next list of `batches`, or None at the end of the iteration."""
         if in_trio():
             return await super().next_batch(max_records, max_wait)
-        records: list[ConsumerRecord[K, V]] | None
         if max_records is not None or max_wait is not None:
-            records = await self._call(partial(super().next_batch, max_records, max_wait), Consumer._return_unheard)
-            return records
+            ask = partial(super().next_batch, max_records, max_wait)
+            return cast("list[ConsumerRecord[K, V]] | None", await self._call(ask, Consumer._return_unheard))
         try:
             while not (records := await self._reading.take_batch(self._go_to_next_batch)):
                 pass
