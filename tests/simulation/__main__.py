@@ -27,7 +27,7 @@ def main() -> int:
             before(FIRST_COMMIT, "server.process")
         except NoHistory as error:
             sys.exit(f"the earlier releases cannot be had from their commits: {error}")
-    wish = Wish(given.seconds, given.faults, given.unclean, given.releases)
+    wish = Wish(given.seconds, given.faults, given.unclean, given.releases, given.queues)
     if given.seed is None:
         return int(run_many(range(given.first, given.first + given.seeds), wish, given.jobs) > 0)
     scenario = wish.scenario(given.seed)
@@ -58,6 +58,7 @@ def _arguments() -> argparse.Namespace:
         help="nothing but these kinds, as 'clock jump,pause' (as each seed draws it)",
     )
     parser.add_argument("--unclean", action="store_true", help="with unclean elections, whatever a seed draws")
+    parser.add_argument("--queues", action="store_true", help="with share groups, whatever a seed draws")
     parser.add_argument(
         "--restored", action="store_true", help="instead: runs in which the controllers are restored from a backup"
     )

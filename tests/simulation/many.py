@@ -28,12 +28,15 @@ class Wish:
     """Whether there are unclean elections in each."""
     releases: bool = False
     """Whether clusters are upgraded from earlier releases: odd seeds from the previous, even ones from the first."""
+    queues: bool = False
+    """Whether there are share groups in each."""
 
     def scenario(self, seed: int) -> Scenario:
         """What the seed draws, as it is wanted."""
         if self.releases:
             return drawn_upgrade(seed, PREVIOUS_COMMIT if seed % 2 else FIRST_COMMIT).with_only(self.faults)
         scenario = Scenario.drawn(seed, seconds=self.seconds).with_roles(seed).with_snapshots(seed)
+        scenario = scenario.with_queues(seed, always=self.queues)
         return (scenario.with_unclean_elections(seed) if self.unclean else scenario).with_only(self.faults)
 
     def command(self, seed: int) -> str:
@@ -43,6 +46,8 @@ class Wish:
             options.append(f"--faults '{','.join(self.faults)}'")
         if self.unclean:
             options.append("--unclean")
+        if self.queues:
+            options.append("--queues")
         return f"python -m tests.simulation {' '.join(options)}"
 
 

@@ -18,6 +18,7 @@ from tests.simulation.workloads.balancer import BalancerLoad
 from tests.simulation.workloads.cleaning import CleaningLoad
 from tests.simulation.workloads.clients import FEATURES, Load
 from tests.simulation.workloads.groups import GroupLoad
+from tests.simulation.workloads.queues import QueueLoad
 from tests.simulation.workloads.transactions import TransactionLoad
 from tests.simulation.workloads.unclean_elections import UncleanLoad
 
@@ -66,6 +67,7 @@ _BOTH_ROLES_CHANCE: Final = 1 / 8
 _SNAPSHOTS_CHANCE: Final = 3 / 4
 _BALANCER_CHANCE: Final = 0.25
 _UNCLEAN_CHANCE: Final = 1 / 6
+_QUEUES_CHANCE: Final = 0.3
 _WIDE: Final = 65536
 
 
@@ -175,6 +177,15 @@ class Scenario:
             self, settings=self.settings | {name: rng.choice(values) for name, values in SNAPSHOT_SETTINGS.items()}
         )
 
+    def with_queues(self, seed: int, *, always: bool = False) -> Scenario:
+        """The same, with share groups in some seeds."""
+        rng = random.Random(f"{seed}/queues")
+        if rng.random() >= _QUEUES_CHANCE and not always:
+            return self
+        queues = QueueLoad.drawn(rng).stretched(self.load.pace)
+        settings = queues.settings | _safe_coordinators(synced="flush.messages" in self.load.topic_configs)
+        return replace(self, load=replace(self.load, queues=queues), settings=settings | self.settings)
+
     def with_only(self, faults: tuple[str, ...]) -> Scenario:
         """The same with these kinds of faults; none given: with those that were drawn."""
         plan = replace(self.plan, kinds=faults, more=(), lone=0.0) if self.plan is not None and faults else self.plan
@@ -194,6 +205,7 @@ class Scenario:
                 f"all pauses {self.load.pace:g} times as long; "
                 f"{', '.join(sorted(self.load.features | self.load.extremes)) or 'nothing else'}",
                 f"groups: {self.load.groups or 'none'}; transactions: {self.load.transactions or 'none'}",
+                f"queues: {self.load.queues or 'none'}",
                 f"cleaning: {self.load.cleaning or 'none'}",
                 f"settings at their limits: {'yes' if self.load.limits else 'no'}",
                 f"a producer with several requests under way: {'yes' if self.load.pipelined else 'no'}",
@@ -245,7 +257,11 @@ def _coordinators_settings(load: Load, *, synced: bool) -> dict[str, object]:
     parts = [part.settings for part in (ledger, load.transactions, load.groups) if part is not None]
     if not parts:
         return cleaning
-    found: dict[str, object] = {"min.insync.replicas": 2, **({"log.flush.interval.messages": 1} if synced else {})}
+    found = _safe_coordinators(synced=synced)
     for settings in parts:
         found |= settings
     return found | cleaning
+
+
+def _safe_coordinators(*, synced: bool) -> dict[str, object]:
+    return {"min.insync.replicas": 2, **({"log.flush.interval.messages": 1} if synced else {})}

@@ -17,3 +17,10 @@ def test_promises_hold_under_faults(seed: int) -> None:
     outcome = run_seed(seed, Scenario.drawn(seed, seconds=SECONDS))
     assert outcome.failure is None
     assert outcome.counts["acknowledged records"] > 0
+
+
+@pytest.mark.parametrize("seed", sample([2, 1, 3], every=3, rest=pytest.mark.long))
+def test_share_groups_keep_their_promises_under_faults(seed):
+    outcome = run_seed(seed, Scenario.drawn(seed, seconds=SECONDS, extras=()).with_queues(seed, always=True))
+    assert outcome.failure is None
+    assert outcome.counts["queues: later deliveries"] > 0

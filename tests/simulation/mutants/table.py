@@ -24,6 +24,7 @@ from tests.simulation.mutants.bugs import (
     moves,
     permissions,
     producers,
+    queues,
     quorum,
     registry,
     releases,
@@ -70,6 +71,7 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *registry.MUTANTS,
     *schemas.MUTANTS,
     *releases.MUTANTS,
+    *queues.MUTANTS,
 )
 """Each has to be found."""
 

@@ -38,6 +38,7 @@ from tests.simulation.workloads.cleaning import Cleaning, CleaningLoad
 from tests.simulation.workloads.exchange import transacting
 from tests.simulation.workloads.groups import GroupLoad, Groups
 from tests.simulation.workloads.ledger import Ledger
+from tests.simulation.workloads.queues import QueueLoad, Queues
 from tests.simulation.workloads.transactions import Transacting, TransactionLoad
 from tests.simulation.workloads.trimming import Deletions
 from tests.simulation.workloads.unclean_elections import Unclean, UncleanLoad
@@ -106,6 +107,9 @@ class Load:
     unclean: UncleanLoad | None = None
     """Topics that may get leaders which lack records."""
 
+    queues: QueueLoad | None = None
+    """Share groups, with topics of their own."""
+
     limits: bool = False
     """Whether somebody takes settings to their limits."""
 
@@ -142,8 +146,8 @@ class Load:
 
     @property
     def other_topics(self) -> dict[str, int]:
-        """Of groups, transactions, cleaning and unclean elections."""
-        parts = (self.groups, self.transactions, self.cleaning, self.unclean)
+        """Of groups, transactions, cleaning, unclean elections and queues."""
+        parts = (self.groups, self.transactions, self.cleaning, self.unclean, self.queues)
         return {topic: count for each in parts if each for topic, count in each.topics.items()}
 
     @property
@@ -159,7 +163,7 @@ class Load:
 
     def own_configs(self, topic: str) -> dict[str, str]:
         """What this topic has besides what all have."""
-        parts = (self.cleaning, self.unclean)
+        parts = (self.cleaning, self.unclean, self.queues)
         return {name: value for each in parts if each for name, value in each.configs(topic).items()}
 
     @property
@@ -195,7 +199,7 @@ class Workload:
         self._healed = trio.Event()
         self.may_move = True
         """Whether replicas may be moved. While a disk is repaired, they must stay."""
-        self._parts: list[Groups | Ledger | Transacting | Cleaning | Unclean] = []
+        self._parts: list[Groups | Ledger | Transacting | Cleaning | Unclean | Queues] = []
         if load.groups is not None:
             self._parts.append(Groups(self, load.groups))
         if load.cleaning is not None and load.cleaning.ledger is not None:
@@ -206,6 +210,9 @@ class Workload:
             self._parts.append(Cleaning(self, load.cleaning))
         if load.unclean is not None:
             self._parts.append(Unclean(self, load.unclean))
+        self._queues = None if load.queues is None else Queues(self, load.queues)
+        if self._queues is not None:
+            self._parts.append(self._queues)
 
     @property
     def counts(self) -> Counter[str]:
@@ -277,6 +284,8 @@ class Workload:
             for name, outcome in (await Admin(client).create_topics(new)).items():
                 if isinstance(outcome, BrokerError):
                     raise Violation(f"topic {name} cannot be created: {outcome}")
+            if self._queues is not None:
+                await self._queues.prepare(client)
 
     def start(self) -> None:
         load, places = self.load, self.load.places

@@ -14,7 +14,8 @@ if TYPE_CHECKING:
 _CANCEL_CHANCE: Final = 0.3
 _GROUPS: Final = "__consumer_offsets"
 _TRANSACTIONS: Final = "__transaction_state"
-_INTERNAL: Final = (_GROUPS, _TRANSACTIONS)
+_SHARES: Final = "__share_group_state"
+_INTERNAL: Final = (_GROUPS, _TRANSACTIONS, _SHARES)
 _ALL_REPLICAS: Final[dict[str, str | None]] = {
     "leader.replication.throttled.replicas": "*",
     "follower.replication.throttled.replicas": "*",
@@ -34,6 +35,8 @@ async def move_partitions(world: Workload, number: int, name: str, rng: random.R
         places.append((_GROUPS, 0))
     if load.transactions is not None:
         places += [(_TRANSACTIONS, index) for index in range(load.transactions.coordinators)]
+    if load.queues is not None:
+        places += [(_SHARES, index) for index in range(load.queues.coordinators)]
     brokers = [node.id for node in world.cluster.brokers]
     async with world.client(number, name) as client:
         admin = Admin(client)

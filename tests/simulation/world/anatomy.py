@@ -68,6 +68,11 @@ def transactions_of(node: Node) -> Any:
     return _parts_of(node).transactions.coordinators
 
 
+def share_coordinators_of(node: Node) -> Any:
+    """A broker's `Coordinators` of share partitions."""
+    return _parts_of(node).share_state.local.coordinators
+
+
 def _parts_of(node: Node) -> Any:
     """A broker's `BrokerParts`."""
     return node.release.parts_of(node.handle)
