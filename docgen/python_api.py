@@ -139,7 +139,7 @@ PAGES: Final = (
         blocking,
         "The clients for synchronous code. Their arguments, results and errors are those of the\n"
         "[trio clients](client.md). [Without trio](../../applications/client.md#without-trio) has examples.",
-        _named(blocking, "Producer", "Consumer", "Admin", "GroupMembership", "Receipt"),
+        _named(blocking, "Producer", "Consumer", "ShareConsumer", "Admin", "GroupMembership", "Receipt"),
     ),
     Page(
         "schemas.md",

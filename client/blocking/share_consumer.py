@@ -13,7 +13,7 @@ from barnabas.client.arguments import nouns
 from barnabas.client.arguments.rules import plain_function
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
 from barnabas.client.errors import UnreadableRecords
-from barnabas.client.positions import Place
+from barnabas.client.positions import ConsumerRecord, Place
 from barnabas.client.queues.leases import ACCEPT, RELEASE, ShareRecord
 from barnabas.client.queues.share_consumer import (
     MAX_RECORDS,
@@ -52,6 +52,7 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
             partial(AsyncShareConsumer, nouns.bootstrap(bootstrap, "bootstrap"), **others),
             why_not_in_child="two processes cannot share a member's records",
         )
+        self._was_stopped = False
 
     def __iter__(self) -> Iterator[ShareRecord[ReadK, ReadV]]:
         return _RecordLoop(self)
@@ -76,7 +77,8 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
         plain_function(handler, "handler")
         errors: list[BaseException] = []
         ended = [threading.Event() for _ in range(RULES["concurrency"](concurrency, "concurrency"))]
-        stop = self._thread.client.stop
+        client = self._thread.client
+        stop = client._taking.stop
 
         def work(has_ended: threading.Event) -> None:
             try:
@@ -100,6 +102,7 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
             stop()
             for event in started:
                 event.wait()
+            client._acquiring.is_stopped = self._was_stopped  # after an error, the caller may run it again
         if errors:
             raise errors[0]
 
@@ -120,19 +123,32 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
 
     def stop(self) -> None:
         """Take no more records. Each loop ends when its body has finished. A signal handler may call this."""
-        self._thread.client.stop()
+        self._was_stopped = True
+        if (thread := self._opened) is not None and thread.is_here:
+            thread.client.stop()
 
-    def acknowledge(self, record: ShareRecord[Any, Any]) -> None:
+    def _start(self) -> None:
+        super()._start()
+        if self._was_stopped:
+            self.stop()
+
+    def _close(self, error: BaseException | None) -> None:
+        try:
+            super()._close(error)
+        finally:
+            self._was_stopped = False
+
+    def acknowledge(self, record: ConsumerRecord[Any, Any]) -> None:
         """The record is done, and the group will not deliver it again. A record's first outcome stands."""
         with (thread := self._thread).turn:
             thread.client.acknowledge(record)
 
-    def release(self, record: ShareRecord[Any, Any]) -> None:
+    def release(self, record: ConsumerRecord[Any, Any]) -> None:
         """Give the record back. The group delivers it again, until it has reached `share.delivery.count.limit`."""
         with (thread := self._thread).turn:
             thread.client.release(record)
 
-    def reject(self, record: ShareRecord[Any, Any]) -> None:
+    def reject(self, record: ConsumerRecord[Any, Any]) -> None:
         """The record cannot be processed. The group drops it, or copies it to its dead-letter topic."""
         with (thread := self._thread).turn:
             thread.client.reject(record)

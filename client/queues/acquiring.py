@@ -120,6 +120,7 @@ class Acquiring:
         """The requests to send now. With `hurry`, somebody waits for the acknowledgements."""
         held = self.held
         held.expire(now)
+        self._lose_those_of_former_leaders()
         if self.is_closing:
             held.release_all()
             return [s.acknowledge(now, is_last=True) for s in held.sessions.values() if s.epoch and s.sent is None]
@@ -151,10 +152,17 @@ class Acquiring:
             times += (at for lease in session.leases for at in (lease.renew_at, lease.expires_at))
         return min((at for at in times if at > now), default=inf)
 
+    def _lose_those_of_former_leaders(self) -> None:
+        """Locks live in the leader's memory, so a new leader delivers the records again."""
+        leaders = ((lease, self._view.leader(*lease.place)) for lease in self.held.leases())
+        if moved := [lease for lease, leader in leaders if leader is not None and leader.id != lease.broker]:
+            self.held.lose(moved, ClientError("the partition has a new leader"))
+
     def _by_leader(self, now: float) -> dict[int, set[Key]]:
         """The partitions that can be fetched now."""
         led: dict[int, set[Key]] = {}
-        self.lacks_leaders = False
+        # A broker that has fallen silent may have lost its partitions.
+        self.lacks_leaders = any(now >= _overdue_at(session) for session in self.held.sessions.values())
         for key, place in self.assigned.items():
             node = self._view.leader(*place)
             if node is None:

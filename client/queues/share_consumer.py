@@ -20,7 +20,7 @@ from barnabas.client.callbacks import result_of
 from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.deserializer import AnyDeserializer, Deserializer
 from barnabas.client.errors import ClientClosed, ConfigurationError, UnreadableRecords
-from barnabas.client.positions import K, Place, V
+from barnabas.client.positions import ConsumerRecord, K, Place, V
 from barnabas.client.queues.acquiring import Acquiring, AcquiringConfig
 from barnabas.client.queues.leases import ACCEPT, REJECT, RELEASE, ShareRecord
 from barnabas.client.queues.member import ShareMember
@@ -253,21 +253,21 @@ class ShareConsumer(TrioClient, Generic[K, V]):
 
     # Outcomes
 
-    def acknowledge(self, record: ShareRecord[Any, Any]) -> None:
+    def acknowledge(self, record: ConsumerRecord[Any, Any]) -> None:
         """The record is done, and the group will not deliver it again. A record's first outcome stands."""
         self._settle(record, ACCEPT)
 
-    def release(self, record: ShareRecord[Any, Any]) -> None:
+    def release(self, record: ConsumerRecord[Any, Any]) -> None:
         """Give the record back. The group delivers it again, until it has reached `share.delivery.count.limit`."""
         self._settle(record, RELEASE)
 
-    def reject(self, record: ShareRecord[Any, Any]) -> None:
+    def reject(self, record: ConsumerRecord[Any, Any]) -> None:
         """The record cannot be processed. The group drops it, or copies it to its dead-letter topic."""
         self._settle(record, REJECT)
 
-    def _settle(self, record: ShareRecord[Any, Any], kind: int) -> None:
+    def _settle(self, record: ConsumerRecord[Any, Any], kind: int) -> None:
         lease = getattr(record, "_lease", None)
-        if lease is None or lease.owner is not self._acquiring.held:
+        if not isinstance(record, ShareRecord) or lease is None or lease.owner is not self._acquiring.held:
             raise wrong(record, "record", "one record that this share consumer has returned")
         if not self._taking.is_open:
             raise ClientClosed(NOT_OPEN)

@@ -63,9 +63,9 @@ class Taking(Generic[K, V]):
         self._waiters.unpark_all()
 
     def stop(self) -> None:
-        """End all loops when they next ask for a record."""
+        """End all loops when they next ask for a record. Any thread or signal handler may call this."""
         self._acquiring.is_stopped, self._yield_at = True, -inf
-        self._soon(self._waiters.unpark_all)
+        self._later(self._waiters.unpark_all)
 
     def put_back(self, records: list[ShareRecord[Any, Any]]) -> None:
         """The caller of `take` was interrupted, and has not seen these records."""
@@ -87,9 +87,8 @@ class Taking(Generic[K, V]):
 
     def abandon(self, records: Sequence[ShareRecord[Any, Any]]) -> None:
         """Release the records of a loop that has ended. The garbage collector may call this anywhere."""
-        if self._token is not None and self.is_open:
-            with suppress(trio.RunFinishedError):
-                self._token.run_sync_soon(self.settle, records, RELEASE)
+        if self.is_open:
+            self._later(partial(self.settle, records, RELEASE))
 
     def step(self, finished: ShareRecord[K, V] | None) -> ShareRecord[K, V] | None:
         """Acknowledge a record, and return the next one if that needs no waiting. This is the path of most records."""
@@ -202,9 +201,13 @@ class Taking(Generic[K, V]):
     def _soon(self, wake: Callable[[], object]) -> None:
         if trio.lowlevel.in_trio_run() and trio.lowlevel.current_trio_token() is self._token:
             wake()
-        elif self._token is not None:
+        else:
+            self._later(wake)
+
+    def _later(self, do: Callable[[], object]) -> None:
+        if self._token is not None:
             with suppress(trio.RunFinishedError):
-                self._token.run_sync_soon(wake)
+                self._token.run_sync_soon(do)
 
 
 Take = Callable[[int, float], Awaitable[list[ShareRecord[K, V]]]]

@@ -10,7 +10,7 @@ from typing import Final
 
 import trio
 
-from barnabas.client.cluster import Cluster
+from barnabas.client.cluster import TOPIC_PATIENCE, Cluster
 from barnabas.client.coordinator import COORDINATOR_MOVED, Coordinator, CoordinatorKind
 from barnabas.client.errors import ClientClosed, ClientError, TimedOut, check
 from barnabas.client.metadata import Node
@@ -20,6 +20,7 @@ from barnabas.client.queues.member import ShareMember, no_share_groups
 from barnabas.client.queues.session import Exchange
 from barnabas.client.retries import retry_pause
 from barnabas.protocol.api_keys import ApiKey
+from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.share_acknowledge import ShareAcknowledgeResponse
 from barnabas.protocol.messages.share_fetch import ShareFetchRequest, ShareFetchResponse
 from barnabas.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatResponse
@@ -63,6 +64,7 @@ class ShareTasks:
     def start(self, nursery: trio.Nursery) -> None:
         """The tasks run until the nursery is cancelled."""
         nursery.start_soon(self._keep_membership)
+        nursery.start_soon(self._warn_of_missing_topics)
         nursery.start_soon(self._drive, nursery)
 
     def wake(self) -> None:
@@ -144,6 +146,18 @@ class ShareTasks:
             self._acquiring.assign(member.places(self._cluster.view))
             self.wake()
         return pause
+
+    async def _warn_of_missing_topics(self) -> None:
+        """The coordinator accepts any name, so a typo would look like an empty queue."""
+        await trio.sleep(TOPIC_PATIENCE)
+        view, topics = self._cluster.view, self._member.topics
+        if all(map(view.has_partitions, topics)):
+            return
+        with suppress(ClientError):  # the heartbeats report a cluster that does not answer
+            await self._cluster.refresh(topics)
+            for name in topics:
+                if name in view.topics and view.topics[name].error == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+                    _log.warning("share group %s: topic %s does not exist; waiting for it", self._member.group, name)
 
     async def _refresh(self) -> None:
         try:

@@ -233,3 +233,25 @@ def test_a_record_is_kept_while_the_login_is_renewed():
             assert queue.read(1, 2 * LOCK) == []
             queue.acknowledge(record)
             queue.commit()
+
+
+async def test_a_missing_topic_is_warned_of_and_read_once_it_exists(one, monkeypatch, caplog):
+    monkeypatch.setattr("barnabas.client.queues.tasks.TOPIC_PATIENCE", 0.01)
+    named = await new_queue(one.bootstrap, 0) | {"topics": "comes-later"}
+    async with ShareConsumer(one.bootstrap, **named) as queue:
+        while "topic comes-later does not exist" not in caplog.text:
+            assert await queue.read(1, 0.02) == []
+        async with kinds.Producer(one.bootstrap) as producer:
+            await producer.send("comes-later", b"v")
+        assert len(await take(queue, 1)) == 1
+
+
+def test_the_blocking_pool_runs_again_after_an_error(one):
+    named = queue_of(one, 1)
+    one.fail("ShareFetch", "GROUP_AUTHORIZATION_FAILED")
+    with blocking.ShareConsumer(one.bootstrap, **named) as queue:
+        with pytest.raises(BrokerError, match="GROUP_AUTHORIZATION_FAILED"):
+            queue.run(print, concurrency=2)
+        queue.run(lambda _: queue.stop(), concurrency=2)
+    queue.stop()  # a signal may come late
+    assert one.lag(named["group"]) == 0

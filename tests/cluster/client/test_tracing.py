@@ -15,7 +15,7 @@ from opentelemetry.trace import SpanKind, StatusCode
 from barnabas.client import BrokerError, ConfigurationError
 from barnabas.testing import embedded
 from tests.support.client import kinds
-from tests.support.client.kinds import Consumer, Producer
+from tests.support.client.kinds import Admin, Consumer, Producer, ShareConsumer
 from tests.support.client.suite import new_topic
 
 pytestmark = pytest.mark.cluster
@@ -167,3 +167,20 @@ def test_a_program_without_a_provider_imports_nothing(bootstrap):
         "tracing=True needs OpenTelemetry: pip install opentelemetry-api",
         "[] True False",
     ]
+
+
+@in_each_kind
+async def test_the_trace_goes_on_in_a_share_consumers_handler(bootstrap, topic, spans):
+    async with Admin(bootstrap) as admin, Producer(bootstrap, tracing=False) as producer:
+        await admin.alter_share_group_offsets(topic, {(topic, 0): 0})
+        await producer.send(topic, b"v", headers=[OWN])
+
+    async def handle(record):
+        queue.stop()
+        raise ValueError("the handler fails")
+
+    async with ShareConsumer(bootstrap, group=topic, topics=topic) as queue:
+        await queue.run(handle)
+    [span] = spans("process")
+    assert f"{span.context.trace_id:x}".encode() in OWN[1]
+    assert span.status.status_code == StatusCode.ERROR

@@ -35,7 +35,7 @@ from barnabas.client.admin import (
     TransactionDescription,
     TransactionListing,
 )
-from barnabas.client.admin_types import BrokerDisks, GroupMember, LogDirectoryDescription
+from barnabas.client.admin_types import BrokerDisks, GroupMember, LogDirectoryDescription, ShareOffset
 from barnabas.client.consumer.fetcher import ConsumerRecord
 from barnabas.client.errors import BrokerError, ClientError, NoBrokersAvailable, NoRegistryAvailable, TimedOut
 from barnabas.client.groups.committed import OffsetAndMetadata
@@ -162,8 +162,38 @@ class FakeTransactions(FakeAdmin):
         return {name: self._transaction_refusal(name) for name in names}
 
 
+class FakeShareGroups(FakeAdmin):
+    """One group has members, and one has none. Both have begun in one partition of two."""
+
+    queues: Final = {
+        "mailers": GroupDescription("mailers", "share", "Stable", "simple", 3, NODE, _MEMBERS[:1]),
+        "printers": GroupDescription("printers", "share", "Empty", "simple", 5, NODE, []),
+    }
+
+    async def list_share_groups(self, *, states: Iterable[str] = ()) -> list[GroupListing]:
+        chosen = [group for group in self.queues.values() if not states or group.state in states]
+        return [GroupListing(group.group, "share", group.state, "share") for group in chosen]
+
+    async def describe_share_groups(self, groups: Iterable[str]) -> dict[str, GroupDescription | ClientError]:
+        return {g: self.queues.get(g) or BrokerError(ErrorCode.GROUP_ID_NOT_FOUND, f"share group {g}") for g in groups}
+
+    async def share_group_offsets(self, group: str) -> dict[Place, ShareOffset | BrokerError]:
+        offsets = {("orders", 0): ShareOffset(40, 55), ("orders", 1): ShareOffset(None, None)}
+        return {place: self.refusals.get(f"{place[0]}-{place[1]} of {group}") or at for place, at in offsets.items()}
+
+    async def alter_share_group_offsets(self, group: str, offsets: Mapping[Place, int]) -> dict[Place, None]:
+        return dict.fromkeys(offsets)
+
+    async def delete_share_group_offsets(self, group: str, topics: Iterable[str]) -> dict[str, None]:
+        return dict.fromkeys(topics)
+
+    async def delete_share_groups(self, groups: Iterable[str]) -> dict[str, BrokerError | None]:
+        in_use = BrokerError(ErrorCode.NON_EMPTY_GROUP, "group mailers")
+        return {group: in_use if group == "mailers" else None for group in groups}
+
+
 @dataclass
-class FakeEverything(FakeGroups, FakeTransactions):
+class FakeEverything(FakeGroups, FakeShareGroups, FakeTransactions):
     """Some of everything: replicas out of sync, a partition without leader, groups in use and not, a hanging
     transaction, a controller that is behind."""
 
@@ -183,6 +213,9 @@ class FakeEverything(FakeGroups, FakeTransactions):
     async def list_groups(self, *, states: Iterable[str] = (), types: Iterable[str] = ()) -> list[GroupListing]:
         chosen = [group for group in self.described.values() if not types or group.type in types]
         return [GroupListing(g.group, g.type, g.state, "consumer") for g in chosen if not states or g.state in states]
+
+    async def describe_groups(self, groups: Iterable[str]) -> dict[str, GroupDescription | ClientError]:
+        return {name: self.queues.get(name, found) for name, found in (await super().describe_groups(groups)).items()}
 
     async def delete_groups(self, groups: Iterable[str]) -> dict[str, BrokerError | None]:
         in_use = BrokerError(ErrorCode.NON_EMPTY_GROUP, "group billing")

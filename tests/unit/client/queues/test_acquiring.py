@@ -92,6 +92,7 @@ def test_a_silent_broker_does_not_keep_its_turn():
     later = core.next_deadline(0)
     assert later < 2
     assert [fetch.node.id for fetch in core.drain(later)] == [1]
+    assert core.lacks_leaders
 
 
 @pytest.mark.parametrize(("seconds", "prefetch", "wanted"), [(0.01, True, 20), (0.01, False, 0), (9, True, 0)])
@@ -147,7 +148,7 @@ def test_no_record_is_handed_out_after_its_lock():
     assert holding((0, 0, 1)).held.take(LOCK) is None
 
 
-@pytest.mark.parametrize("loss", ["session", "leader", "delivered again"])
+@pytest.mark.parametrize("loss", ["session", "leader", "metadata", "delivered again"])
 def test_lost_records_are_neither_handed_out_nor_acknowledged(loss):
     core = holding((0, 1, 1))
     record = core.held.take(0)
@@ -157,6 +158,9 @@ def test_lost_records_are_neither_handed_out_nor_acknowledged(loss):
         core.failed(fetch.node, TimedOut("gone"), 1)
     elif loss == "leader":
         answer(core, fetch, 1, error_code=ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    elif loss == "metadata":
+        core._view.learn_leader("t", 0, 7, 1, {7: Node(7, "h", 7)})
+        core.drain(1)
     else:
         answer(core, fetch, 1, (0, 0, 2))
     core.held.settle(record, ACCEPT, 1)
