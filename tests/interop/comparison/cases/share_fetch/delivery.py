@@ -131,9 +131,11 @@ def aborted_records_are_left_out(talk, version):
     producer.end(3, commit=False)
     producer.wait_for("CompleteAbort")
     queue.put(1)
-    answer = queue.member("a").fetch()
-    talk.transcript.pop()  # Apache Kafka also sends the aborted batch
-    talk.note("acquired", acquired(answer))
+    a, offsets = queue.member("a"), []
+    while 4 not in offsets:
+        offsets += [offset for first, last, _ in acquired(a.fetch()) for offset in range(first, last + 1)]
+        talk.transcript.pop()  # Apache Kafka may take more fetches
+    talk.note("acquired", offsets)
 
 
 @case(2)
