@@ -24,7 +24,7 @@ _PROCESSES: Final = multiprocessing.get_context("spawn")
 
 def share_consumer(bootstrap: str, group: str, topic: str) -> ShareConsumer:
     """With the client's defaults: a poll returns about 500 records, and accepts those of the poll before."""
-    consumer = ShareConsumer({"bootstrap.servers": bootstrap, "group.id": group})
+    consumer = ShareConsumer({"bootstrap.servers": bootstrap, "group.id": group, "log_level": 3})
     consumer.subscribe([topic])
     return consumer
 

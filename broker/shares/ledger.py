@@ -138,6 +138,8 @@ class Ledger:
         if end > self.end and (room := self.rules.max_locks - (self.end - self.start)) > 0:
             if claim.is_exact:
                 claim.left = min(claim.left, room)
+            if first == self.end and self._extend(claim, end):
+                return True
             self._grow(end)
         is_new_batch = True
         for span in self.spans.between(first, end):
@@ -150,6 +152,20 @@ class Ledger:
                     is_new_batch = False
         claim.is_full |= claim.left <= 0
         return claim.taken > taken
+
+    def _extend(self, claim: Claim, end: int) -> bool:
+        """The usual case, done quickly: a whole new batch joins the new records that the claim has just acquired."""
+        last, count = claim.spans[-1] if claim.spans else None, end - self.end
+        if last is None or last.end != self.end or last.deliveries != 1:
+            return False
+        if count > claim.left if claim.is_exact else last.first_size >= claim.batch_size:
+            return False
+        last.end = self.end = end
+        last.first_size += count
+        claim.taken += count
+        claim.left -= count
+        claim.is_full = claim.left <= 0
+        return True
 
     def _allowed(self, claim: Claim, span: Span, count: int) -> int:
         """How many of these `count` records the claim gets.

@@ -101,12 +101,12 @@ class LogReader:
         return found
 
 
-def extend(slices: list[LogSlice], file: File, position: int, size: int) -> None:
-    """Add these bytes of the log to the slices that will be sent."""
-    if slices and slices[-1].file is file and slices[-1].offset + slices[-1].size == position:
-        last = slices.pop()
-        position, size = last.offset, last.size + size
-    slices.append(LogSlice(file, position, size))
+def extend(slices: list[LogSlice], file: File, start: int, end: int) -> None:
+    """Add the bytes between these positions to the slices that will be sent."""
+    if start < end:
+        if slices and slices[-1].file is file and slices[-1].offset + slices[-1].size == start:
+            start = slices.pop().offset
+        slices.append(LogSlice(file, start, end - start))
 
 
 def _walk(records: LogSlice, read: Read) -> Iterator[Batch]:

@@ -194,22 +194,27 @@ class SharePartition:
             return False
         aborted = self.log.aborted(offset, records) if self._read_committed else {}
         room, now = max_bytes - sum(each.size for each in slices), self._clock()
-        for first, end, position, size, producer_id in self.log.batches(records):
-            if first > offset:
-                ledger.skip(offset, first)
-            offset = end
-            if aborted and any(first in offsets for offsets in aborted.get(producer_id, ())):
-                ledger.skip(first, end)
-                continue
-            if size > room and (slices or not is_first):
-                return False
-            if not ledger.acquire(claim, first, end, now):
-                break
-            room -= size
-            extend(slices, records.file, position, size)
-            if claim.is_full:
-                break
-        return True
+        run_start = run_end = records.offset
+        try:
+            for first, end, position, size, producer_id in self.log.batches(records):
+                if first > offset:
+                    ledger.skip(offset, first)
+                offset = end
+                if aborted and any(first in offsets for offsets in aborted.get(producer_id, ())):
+                    ledger.skip(first, end)
+                    extend(slices, records.file, run_start, run_end)
+                    run_start = run_end = position + size
+                    continue
+                if size > room and (claim.taken or not is_first):
+                    return False
+                if not ledger.acquire(claim, first, end, now):
+                    break
+                room, run_end = room - size, position + size
+                if claim.is_full:
+                    break
+            return True
+        finally:
+            extend(slices, records.file, run_start, run_end)
 
     def _load_log(self, load: Callable[[], None]) -> None:
         def done() -> None:
