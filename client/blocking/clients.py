@@ -256,7 +256,8 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         topic, partition = destination(topic, partition)
         given, by, thread = Given(values, keys, headers, timestamps), self._serializers, self._thread
         while by is not None and (missing := given.serialize(topic, by)) is not None:
-            thread.call(lambda _: given.serialize_after(missing, topic, by))
+            look_up = partial(given.serialize_after, missing, topic, by)
+            thread.call(lambda _: look_up())  # noqa: B023 - it is called at once
         records = given.plain(time.time_ns() // 1_000_000)
         return ColumnsReceipt(thread, self._call(lambda producer: producer._send_plain(topic, records, partition)))
 

@@ -159,9 +159,9 @@ class Batcher:
         If a new batch is the first of its partition, call `drain`.
         """
         # Copy values that the caller could still change. Refuse invalid records before anything changes.
-        if key is not None and key.__class__ is not bytes:
+        if key is not None and type(key) is not bytes:
             key = copied(key, "key")
-        if value is not None and value.__class__ is not bytes:
+        if value is not None and type(value) is not bytes:
             value = copied(value, "value")
         queue = self._open.get((topic, partition))
         if queue is None or (batch := queue.batches[-1]).closed or batch.size + size > queue.room:
