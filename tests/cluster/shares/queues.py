@@ -38,7 +38,7 @@ class Member:
     async def acknowledge(self, *acknowledgements, epoch=None, **rest):
         """The error of the first partition."""
         response = await self._ask(share_acknowledge, acknowledgements, epoch, rest)
-        return response.error_code or parts(response)[0].error_code
+        return response.error_code or next((each.error_code for each in parts(response)), 0)
 
 
 class Queue:
