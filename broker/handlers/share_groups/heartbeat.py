@@ -13,13 +13,14 @@ from typing import TYPE_CHECKING, Final
 import trio
 from msgspec.structs import replace
 
+from barnabas.broker.groups.share_connections import ShareConnections
 from barnabas.broker.handlers.groups.group_requests import caller_of, submit
 from barnabas.broker.handlers.share_groups.share_requests import check_enabled
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import WireError
 from barnabas.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse
-from barnabas.replicated.answers import OnceWaiter
-from barnabas.replicated.groups.share.heartbeat import JOIN_EPOCH, check_heartbeat
+from barnabas.replicated.answers import OnceWaiter, Waiter
+from barnabas.replicated.groups.share.heartbeat import JOIN_EPOCH, LEAVE_EPOCH, check_heartbeat
 from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:
@@ -39,6 +40,7 @@ class ShareGroupHeartbeatHandler:
 
     def __init__(self, parts: BrokerParts) -> None:
         self._parts: Final = parts
+        self._connections: Final = ShareConnections(self._disconnected)
 
     def handle(self, request: Request[ShareGroupHeartbeatRequest]) -> None:
         """Answer once the changes from the heartbeat are committed."""
@@ -54,12 +56,16 @@ class ShareGroupHeartbeatHandler:
         caller = caller_of(request)
         waiter = OnceWaiter(partial(self._decided, request, body), partial(_fail, request))
 
-        def decide(share: ShareGroups, draft: Draft) -> tuple[ShareGroupHeartbeatResponse, bool]:
-            return share.handle_heartbeat(body, caller, draft)
+        self._submit(body.group_id, lambda share, draft: share.handle_heartbeat(body, caller, draft), waiter)
 
+    def _disconnected(self, group_id: str, member_id: str) -> None:
+        nobody = OnceWaiter(lambda _: None, lambda _: None)  # another coordinator begins the session anew
+        self._submit(group_id, lambda share, draft: share.handle_disconnected(group_id, member_id, draft), nobody)
+
+    def _submit(self, group_id: str, decide: Callable[[ShareGroups, Draft], object], waiter: Waiter) -> None:
         submit(
             self._parts.groups,
-            body.group_id,
+            group_id,
             lambda machine, now, now_ms: machine.handle_share(decide, waiter, now, now_ms),
             waiter,
         )
@@ -71,6 +77,10 @@ class ShareGroupHeartbeatHandler:
         answer: tuple[ShareGroupHeartbeatResponse, bool],
     ) -> None:
         response, lacks_state = answer
+        if body.member_epoch == LEAVE_EPOCH:
+            self._connections.left(body.group_id, body.member_id)
+        else:
+            self._connections.heard(body.group_id, body.member_id, request.connection)
         initialized = self._parts.share_offsets.initialize(body.group_id) if lacks_state else None
         if initialized is None or body.member_epoch != JOIN_EPOCH:
             request.reply(response)

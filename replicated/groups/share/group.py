@@ -61,13 +61,12 @@ class StoredPartitions(msgspec.Struct, frozen=True):
 class ShareGroup:
     """See the module, and `Group` for the methods without a text."""
 
-    type: Final = SHARE
-    protocol_type: Final = SHARE
-    expires_offsets: Final = False
-    offsets_age_from_ms: Final = None
-
     def __init__(self, group_id: str) -> None:
         self.id: Final = group_id
+        self.type: Final = SHARE
+        self.protocol_type: Final = SHARE
+        self.expires_offsets: Final = False
+        self.offsets_age_from_ms: Final = None
         self.epoch = FIRST_EPOCH
         self.metadata_hash = 0
         self.members: Final[dict[str, ShareMember]] = {}

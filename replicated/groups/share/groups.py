@@ -28,6 +28,7 @@ from barnabas.replicated.groups.share.heartbeat import JOIN_EPOCH, LEAVE_EPOCH, 
 from barnabas.replicated.groups.share.replay import replay
 from barnabas.replicated.groups.share.state_changes import StateChange
 from barnabas.replicated.records import Record
+from barnabas.replicated.stall_grace import CONTACT_SECONDS
 
 _RETRY_SECONDS: Final = 1.0
 _CHECK_SECONDS: Final = 60.0
@@ -79,6 +80,13 @@ class ShareGroups:
     def _heard_of(self, group_id: str, member_id: str, now: float) -> None:
         timeout_ms = self._config.settings_of(self._image().configs, group_id).session_timeout_ms
         self._deadlines.set((MEMBER_SESSION, group_id, member_id), now + timeout_ms / 1000)
+
+    def handle_disconnected(self, group_id: str, member_id: str, draft: Draft) -> None:
+        """The member's connection has closed. If it lives, it has time for two heartbeats on a new one."""
+        key = MEMBER_SESSION, group_id, member_id
+        interval_ms = self._config.settings_of(self._image().configs, group_id).heartbeat_interval_ms
+        if (ends := self._deadlines.get(key)) is not None:
+            self._deadlines.set(key, min(ends, draft.now + max(2 * interval_ms / 1000, CONTACT_SECONDS)))
 
     def handle_due(self, key: DeadlineKey, draft: Draft) -> None:
         """A deadline of a share group has passed."""

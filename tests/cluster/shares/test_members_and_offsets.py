@@ -15,7 +15,7 @@ from barnabas.protocol.messages.update_features import UpdateFeaturesRequest
 from barnabas.protocol.records_in_flight import InFlightQuestion
 from barnabas.replicated.share_state.values import StateSummary
 from tests.cluster.shares.queues import SMALL, new_queue
-from tests.support.clusters.in_process import READY_SECONDS, in_process_cluster
+from tests.support.clusters.in_process import READY_SECONDS, in_process_cluster, until
 from tests.support.clusters.share_requests import ACCEPT, acquired
 from tests.support.coordinators.share_offset_requests import forget, offsets, reset
 
@@ -59,6 +59,21 @@ async def test_a_member_keeps_its_partitions_when_the_coordinator_dies(tmp_path,
         await ask(cluster, beat(-1))
         assert not (await ask(cluster, DeleteGroupsRequest(groups_names=["g"]))).results[0].error_code
         assert [await queue.state("summarize", index=index) for index in (0, 1)] == [StateSummary()] * 2
+
+
+async def test_only_the_connection_of_the_last_heartbeat_shortens_the_session(tmp_path):
+    async with new_queue(tmp_path) as queue:
+        await coordinator(queue.cluster)
+        old, new = (await queue.member("a")).connection, (await queue.member("a")).connection
+        for connection in (old, new):
+            assert not (await connection.request(beat())).error_code
+        machine = queue.parts().groups.shard("g").machine
+        (whole,) = machine.awaited().values()
+        old.close()
+        await coordinator(queue.cluster)
+        assert list(machine.awaited().values()) == [whole]
+        new.close()
+        await until(lambda: min(machine.awaited().values()) < whole)
 
 
 async def test_lag_and_records_in_flight_follow_the_work_and_a_reset_brings_records_back(tmp_path):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from barnabas.broker.coordinators.settings import consumer_config, group_config
+from barnabas.metadata.configs import ConfigsImage
 from barnabas.server.settings.settings import Settings, SettingsError
 
 
@@ -16,6 +17,14 @@ def test_the_nodes_settings() -> None:
     assert config.of_group({}) is config
     own = config.of_group({"consumer.session.timeout.ms": "99000", "consumer.heartbeat.interval.ms": "6000"})
     assert (own.session_timeout_ms.value, own.heartbeat_interval_ms.value) == (60_000, 6_000)
+
+
+def test_the_settings_of_share_groups() -> None:
+    values = {"node.id": 1, "group.share.max.size": 7, "group.share.session.timeout.ms": 50_000}
+    config = group_config(Settings.of(values)).share
+    assert (config.max_size, config.settings_of(ConfigsImage(), "g").session_timeout_ms) == (7, 50_000)
+    with pytest.raises(SettingsError, match=r"group\.share\.assignors must be simple"):
+        group_config(Settings.of({**values, "group.share.assignors": "org.example.Mine"}))
 
 
 @pytest.mark.parametrize(

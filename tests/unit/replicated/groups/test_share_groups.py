@@ -104,6 +104,18 @@ def test_a_session_ends_even_if_the_log_refuses_at_first(h):
     assert h.group.state_name == "Empty"
 
 
+@pytest.mark.parametrize(("interval_ms", "seconds"), [(5_000, 10), (15_000, 30)])
+def test_a_member_whose_connection_has_closed_has_time_for_two_heartbeats(h, interval_ms, seconds):
+    h.configure("share.heartbeat.interval.ms", interval_ms)
+    h.settle(dead=["t"], alive=["t"])
+    h.share(lambda share, draft: [share.handle_disconnected("g", each, draft) for each in ("dead", "alive", "never")])
+    h.advance(seconds - 0.1)
+    h.beat("alive")
+    assert sorted(h.group.members) == ["alive", "dead"]
+    h.advance(0.2)
+    assert h.told_of(h.beat("alive")) == ["t0", "t1"]
+
+
 def test_after_a_stall_a_member_has_time_to_make_contact(h):
     h.settle(a=["t"])
     h.now += 100

@@ -72,6 +72,7 @@ def what_groups_cannot_be_configured_with(talk: Talk, version: int) -> None:
         ("share.isolation.level", "read_committed"),
         ("share.isolation.level", "none"),
         ("share.delivery.count.limit", "1"),
+        ("errors.deadletterqueue.topic.name", "__dlq"),
         ("share.renew.acknowledge.enable", "maybe"),
         ("streams.num.standby.replicas", "3"),
     ):

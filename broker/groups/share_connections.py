@@ -1,0 +1,47 @@
+"""Tells a share group when the connection of a member's heartbeats has closed.
+
+The member's records are released at once, but only a member with the same partition can take them. A partition with one
+reader would otherwise wait for that reader's whole session.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+if TYPE_CHECKING:
+    from barnabas.server.requests.connection import Connection
+
+_Member: TypeAlias = tuple[str, str]
+"""The ids of a group and a member."""
+
+
+class ShareConnections:
+    """`gone` gets the group and the member when the connection of its last heartbeat closes."""
+
+    def __init__(self, gone: Callable[[str, str], None]) -> None:
+        self._gone: Final = gone
+        self._last: Final[dict[_Member, Connection]] = {}
+        self._members: Final[dict[Connection, set[_Member]]] = {}
+
+    def heard(self, group_id: str, member_id: str, connection: Connection) -> None:
+        """The group has accepted a heartbeat from this connection."""
+        member = group_id, member_id
+        if self._last.get(member) is connection:
+            return
+        self.left(group_id, member_id)
+        self._last[member] = connection
+        is_new = connection not in self._members
+        self._members.setdefault(connection, set()).add(member)
+        if is_new:
+            connection.on_close(self._closed)
+
+    def left(self, group_id: str, member_id: str) -> None:
+        """The member has left its group."""
+        if (connection := self._last.pop((group_id, member_id), None)) is not None:
+            self._members[connection].remove((group_id, member_id))
+
+    def _closed(self, connection: Connection) -> None:
+        for member in sorted(self._members.pop(connection)):
+            del self._last[member]
+            self._gone(*member)
