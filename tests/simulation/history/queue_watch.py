@@ -15,8 +15,8 @@ from barnabas.broker.share_state.client import ShareStateClient
 from barnabas.broker.share_state.local import _Pruner
 from barnabas.broker.shares.share_partition import SharePartition
 from barnabas.replicated.share_state.machine import ShareCoordinator
-from barnabas.replicated.share_state.values import AVAILABLE
-from tests.simulation.history.queues import Leader, Queue, QueueKey
+from barnabas.replicated.share_state.values import ShareKey
+from tests.simulation.history.queues import Leader, Queue, QueueKey, Stored
 from tests.simulation.world.anatomy import replicas_of
 from tests.simulation.world.cluster import Node, Violation
 from tests.simulation.world.pauses import HOST
@@ -33,6 +33,8 @@ class QueueWatch:
         self._queue = queue
         self._nodes = {node.host: node for node in world.cluster.brokers}
         self._numbers: WeakKeyDictionary[Any, int] = WeakKeyDictionary()
+        self._snapshots: WeakKeyDictionary[Any, dict[ShareKey, int]] = WeakKeyDictionary()
+        """The offset of each last snapshot, by the pruner of its shard."""
         self._count = count()
         self._violation: Violation | None = None
         self._noticed = trio.Event()
@@ -97,7 +99,7 @@ class QueueWatch:
             queue.newest_epoch,
             max(share.log.start, 0 if share.ledger is None else share.ledger.start),
         )
-        taken = []
+        leader, taken = self._leader(share), []
 
         def answered(error: Any) -> None:
             if error is None and self._node().handle is not None:
@@ -106,7 +108,7 @@ class QueueWatch:
                 )
                 with self._checking():
                     for kind, held in taken:
-                        queue.confirms(self._leader(share), held, kind, newest_epoch)
+                        queue.confirms(leader, held, kind, newest_epoch)
             then(error)
 
         early: list[Any] = []
@@ -114,7 +116,7 @@ class QueueWatch:
         original(share, member, acknowledgements, lambda error: call(error))
         with self._checking():
             for first, end, kind in acknowledgements:
-                taken.append((kind, queue.took(self._leader(share), owner, range(max(first, floor), end), kind, now)))
+                taken.append((kind, queue.took(leader, owner, range(max(first, floor), end), kind, now)))
         call = answered
         for error in early:
             answered(error)
@@ -131,18 +133,38 @@ class QueueWatch:
                 queue.log_start = max(queue.log_start, replica.log.log_start_offset)
         original(client, key, *args)
 
-    def _replay(self, original: Any, machine: Any, *args: Any) -> None:
-        original(machine, *args)
-        for key, state in machine.states.items():
-            complete = [
-                range(b.first_offset, b.last_offset + 1) for b in state.batches if b.delivery_state != AVAILABLE
-            ]
-            self._of(key).stored(state.start_offset, complete, trio.current_time())
+    def _replay(self, original: Any, machine: Any, records: Any, last_offset: int, epoch: int) -> None:
+        keys = [ShareKey(each.key.group_id, each.key.topic_id, each.key.partition) for each in records]
+        before = {key: (state.state_epoch, _stored(state)) for key in keys if (state := machine.states.get(key))}
+        original(machine, records, last_offset, epoch)
+        for offset, (key, record) in enumerate(zip(keys, records, strict=True), last_offset + 1 - len(records)):
+            if record.key.NAME == "ShareSnapshotKey":
+                self._snapshots.setdefault(machine._pruner, {})[key] = offset
+            if (state := machine.states.get(key)) is not None:
+                state_epoch, was = before.get(key, (None, None))
+                with self._checking():
+                    was = was if state_epoch == state.state_epoch else None
+                    self._of(key).stored(was, _stored(state), trio.current_time())
 
     def _prune(self, original: Any, pruner: Any, start: int) -> None:
+        with self._checking():
+            for key, offset in self._snapshots.get(pruner, {}).items():
+                if offset < start:
+                    raise Violation(
+                        f"forgotten: the snapshot of {key} is at {offset}, and the log is to start at {start}"
+                    )
         wanted, place = self._world.deletions.wanted, (pruner._partition.topic, pruner._partition.index)
         wanted[place] = max(start, wanted.get(place, 0))
         original(pruner, start)
+
+
+def _stored(state: Any) -> Stored:
+    offsets = {
+        offset: (batch.delivery_count, batch.delivery_state)
+        for batch in state.batches
+        for offset in range(batch.first_offset, batch.last_offset + 1)
+    }
+    return Stored(state.start_offset, offsets)
 
 
 def _around(original: Any, around: Any) -> Any:

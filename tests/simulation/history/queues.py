@@ -6,6 +6,8 @@ memory. But it can store nothing once its successor has read the state. So the p
 
 - two owners: in one leader epoch, a record is delivered again only after its lock has ended.
 - not the owner: a leader takes an outcome only from the member that it has last given the record to.
+- not stored: a leader confirms an outcome only after a coordinator has stored it.
+- forgotten: no record of a coordinator lowers the start offset, a count or a state. Pruning spares the snapshots.
 - deposed leader: a leader confirms no outcome that arrives after a later leader has delivered records.
 - delivered again: once a record is confirmed as accepted or rejected, no leader of that or a later epoch delivers it.
 - count goes back: a leader counts each delivery. A later leader may repeat the last count, unless a release was
@@ -25,6 +27,7 @@ from dataclasses import dataclass, field
 from math import inf
 from typing import Final, NamedTuple
 
+from barnabas.replicated.share_state.values import ACKNOWLEDGED, AVAILABLE
 from tests.simulation.history.operations import Place
 from tests.simulation.world.cluster import Violation
 
@@ -40,8 +43,16 @@ class Leader(NamedTuple):
     epoch: int
 
 
+class Stored(NamedTuple):
+    """A share partition at a coordinator. `offsets` has counts and states."""
+
+    start: int
+    offsets: Mapping[int, tuple[int, int]]
+
+
 @dataclass(slots=True)
 class Delivery:
+    offset: int
     leader: Leader
     owner: str
     count: int
@@ -68,6 +79,8 @@ class Queue:
     """Offsets and members."""
     log_start: int = 0
     start: int = 0
+    kept: dict[int, tuple[int, int]] = field(default_factory=dict)
+    """The highest count and state that any coordinator has stored for an offset."""
     dropped: dict[int, float] = field(default_factory=dict)
     """Offsets that were stored as complete without a reason, and when. They must have no record."""
     newest_epoch: int = -1
@@ -86,7 +99,7 @@ class Queue:
                 elif anomaly := _anomaly(earlier, leader, count, now):
                     raise Violation(f"{anomaly}: {what}, after {earlier}")
             self.counts["queues: deliveries" if count == 1 else "queues: later deliveries"] += 1
-            self.deliveries[offset].append(Delivery(leader, owner, count, now + self.lock_seconds))
+            self.deliveries[offset].append(Delivery(offset, leader, owner, count, now + self.lock_seconds))
         self.newest_epoch = max(self.newest_epoch, leader.epoch)
 
     def took(self, leader: Leader, owner: str, offsets: range, kind: int, now: float) -> list[Delivery]:
@@ -105,10 +118,13 @@ class Queue:
         return held
 
     def confirms(self, leader: Leader, held: Iterable[Delivery], kind: int, newest_epoch: int) -> None:
-        """`newest_epoch` is as it was when the outcome arrived."""
+        """`leader` and `newest_epoch` are as they were when the outcome arrived."""
         for delivery in held:
             if newest_epoch > leader.epoch:
                 raise Violation(f"deposed leader: {self.name} confirms {delivery} after deliveries in {newest_epoch}")
+            least = delivery.count, AVAILABLE if kind == RELEASE else ACKNOWLEDGED
+            if delivery.offset >= self.start and self.kept.get(delivery.offset, (0, 0)) < least:
+                raise Violation(f"not stored: {self.name} confirms outcome {kind} of {delivery}")
             delivery.confirmed = kind
 
     def left(self, leader: Leader, owner: str) -> None:
@@ -118,14 +134,27 @@ class Queue:
                 if each.owner == owner and each.leader.memory == leader.memory:
                     each.until = -inf
 
+    def locked(self, now: float) -> list[int]:
+        """The offsets that some member probably holds."""
+        return [
+            at for at, each in self.deliveries.items() if each and each[-1].confirmed is None and each[-1].until > now
+        ]
+
     # Coordinators
 
-    def stored(self, start: int, complete: Iterable[range], now: float) -> None:
-        for offsets in (range(self.start, start), *complete):
-            for offset in offsets:
-                if offset >= self.log_start and not self._is_finished(offset):
-                    self.dropped.setdefault(offset, now)
-        self.start = max(self.start, start)
+    def stored(self, before: Stored | None, after: Stored, now: float) -> None:
+        """A coordinator has replayed a record. `before` is None after an initialisation."""
+        if before is not None:
+            kept = (after.offsets.get(at, (0, 0)) >= was for at, was in before.offsets.items() if at >= after.start)
+            if after.start < before.start or not all(kept):
+                raise Violation(f"forgotten: {self.name} was {before}, and is {after}")
+        complete = [offset for offset, (_, state) in after.offsets.items() if state != AVAILABLE]
+        for offset in (*range(self.start, after.start), *complete):
+            if offset >= self.log_start and not self._is_finished(offset):
+                self.dropped.setdefault(offset, now)
+        for offset, value in after.offsets.items():
+            self.kept[offset] = max(value, self.kept.get(offset, value))
+        self.start = max(self.start, after.start)
 
     def _is_finished(self, offset: int) -> bool:
         return ACCEPT in self.decided[offset] or self._deserves_letter(offset)

@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from tests.simulation.history.queues import ACCEPT, REJECT, RELEASE, Leader, Queue
+from tests.simulation.history.queues import ACCEPT, REJECT, RELEASE, Leader, Queue, Stored
 from tests.simulation.world.cluster import Violation
 
 OLD, FIRST, NEXT = (Leader(epoch, epoch) for epoch in range(3))
@@ -19,6 +19,7 @@ def delivered(outcome=None):
     queue.delivered(FIRST, "a", RECORD, 1, 0.0)
     if outcome is not None:
         queue.decided[0].add(outcome)
+        queue.stored(None, Stored(0, {0: (1, 0 if outcome == RELEASE else 2)}), 1.0)
         queue.confirms(FIRST, queue.took(FIRST, "a", RECORD, outcome, 1.0), outcome, queue.newest_epoch)
     return queue
 
@@ -49,6 +50,15 @@ def test_a_second_delivery_that_is_wrong(outcome, leader, count, now, anomaly):
         delivered(outcome).delivered(leader, "b", RECORD, count, now)
 
 
+def test_an_outcome_is_stored_first_and_stays_stored():
+    queue = delivered()
+    queue.stored(None, released := Stored(0, {0: (1, 0)}), 1.0)
+    with pytest.raises(Violation, match="not stored"):
+        queue.confirms(FIRST, queue.took(FIRST, "a", RECORD, ACCEPT, 2.0), ACCEPT, queue.newest_epoch)
+    with pytest.raises(Violation, match="forgotten"):
+        queue.stored(released, Stored(0, {}), 3.0)
+
+
 def test_only_the_owner_settles_and_only_with_the_latest_leader():
     queue = delivered()
     with pytest.raises(Violation, match="not the owner"):
@@ -72,5 +82,5 @@ def test_only_the_owner_settles_and_only_with_the_latest_leader():
 )
 def test_what_the_start_offset_may_pass(outcome, records, letters, anomalies):
     queue = delivered(outcome)
-    queue.stored(1, [], 5.0)
+    queue.stored(None, Stored(1, {}), 5.0)
     assert [each.partition(":")[0] for each in queue.anomalies(records, letters)] == anomalies

@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from tests.simulation.workloads.clients import Workload
     from tests.simulation.workloads.queues import ShareGroup
 
-_SLOW_CHANCE: Final = 0.02
 _REJECT_CHANCE: Final = 0.05
 _RELEASE_CHANCE: Final = 0.15
 _POISON_EVERY: Final = 17
@@ -84,7 +83,7 @@ class Worker(Lives):
         )
         if not self.world.history.expects_nothing:
             queue.got(record.offset, bytes(record.value).decode(), read_committed=self._group.read_committed)
-        if rng.random() < _SLOW_CHANCE and not self.world.stopping:
+        if rng.random() < self._group.slow_chance and not self.world.stopping:
             await trio.sleep(rng.uniform(0, 2.5 * self._group.lock_seconds))
         elif rng.random() < 0.5:
             await trio.sleep(rng.expovariate(100))
@@ -119,10 +118,11 @@ async def settle_carelessly(
             with suppress(ConnectionLost), closing(await client.to(node)) as connection:
                 session = _Session(connection, group.name, f"{name}-{rng.getrandbits(32)}", state.id, index)
                 held = await session.fetch(rng.choice([1, 5]))
-                for _ in range(3 if held else 0):
+                for _ in range(3):
                     await trio.sleep(rng.choice([0, 0.1, rng.uniform(0, 1.5 * group.lock_seconds)]))
-                    first = max(0, rng.choice(held) - rng.choice([0, 0, 2]))
-                    offsets = range(first, first + rng.randint(1, 4))
+                    of_anybody = queue((group.name, place)).locked(trio.current_time()) or [0]
+                    first = rng.choice(held if held and rng.random() < 0.5 else of_anybody)
+                    offsets = range(first, first + rng.choice([1, 1, 3]))
                     kind = rng.choice([ACCEPT, ACCEPT, RELEASE, REJECT, RENEW])
                     for offset in set(offsets) & set(held):
                         queue((group.name, place)).decided[offset].add(kind)

@@ -56,6 +56,8 @@ class ShareGroup:
     life: float = 4.0
     lock_seconds: float = 1.0
     limit: int = 5
+    slow_chance: float = 0.1
+    """Of a record that takes about as long as its lock."""
     read_committed: bool = True
     has_letters: bool = True
     has_careless: bool = True
@@ -95,6 +97,7 @@ class QueueLoad:
                 life=rng.choice([4.0, 15.0]),
                 lock_seconds=rng.choice([1.0, 3.0]),
                 limit=rng.choice([2, 3, 5, 10]),
+                slow_chance=rng.choice([0.02, 0.1]),
                 read_committed=rng.random() < 0.6,
                 has_letters=rng.random() < 0.5,
                 has_careless=rng.random() < 0.5,

@@ -81,7 +81,6 @@ async def _do_not_wait(tasks: ShareTasks) -> None:
 
 _PLAIN: Final = QueueLoad((ShareGroup("workers", limit=3),), {PLAIN: 2})
 _TRANSACTED: Final = QueueLoad((ShareGroup("workers"),), {TRANSACTED: 1})
-_CUTS: Final = ("isolated node", "partition", "one-way partition")
 
 
 def _bug(name: str, patch: Patch, *, seed: int, queues: QueueLoad = _PLAIN, **more: Any) -> Mutant:
@@ -98,7 +97,7 @@ MUTANTS: Final = (
         "a deposed leader may still store outcomes",
         wrapped(ShareCoordinator, "_for_leader", _nobody_is_fenced),
         seed=1,
-        kinds=_CUTS,
+        kinds=("pause",),
         length=4.0,
     ),
     _bug("an outcome is confirmed unstored", wrapped(ShareStateClient, "write", _answer_before_the_write), seed=1),
@@ -109,7 +108,12 @@ MUTANTS: Final = (
         seed=1,
         is_common=True,
     ),
-    _bug("a new leader skips the records that were locked", wrapped(Ledger, "_load", _holes_are_complete), seed=1),
+    _bug(
+        "a new leader skips the records that were locked",
+        wrapped(Ledger, "_load", _holes_are_complete),
+        seed=1,
+        kinds=("process crash",),
+    ),
     _bug(
         "a released record comes back without limit",
         Patch(Ledger, "_give_back", lambda ledger, span: ledger._decide(span, State.AVAILABLE)),
@@ -122,6 +126,11 @@ MUTANTS: Final = (
         seed=1,
     ),
     _bug("aborted records are delivered", Patch(LogReader, "aborted", lambda *_: {}), seed=1, queues=_TRANSACTED),
-    _bug("a dead letter is sent only once", wrapped(DeadLetters, "_produce", _send_once), seed=1),
+    _bug(
+        "a dead letter is sent only once",
+        wrapped(DeadLetters, "_produce", _send_once),
+        seed=1,
+        kinds=("process crash", "lost connections"),
+    ),
     _bug("commit does not wait for the brokers", Patch(ShareTasks, "commit", _do_not_wait), seed=1),
 )
