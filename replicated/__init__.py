@@ -11,8 +11,9 @@ the metadata log, with the same `runtime`.
     runtime         decide, append, replay, reply: how every durable decision is made
     groups          consumer groups of both protocols, and their committed offsets
     transactions    which producers may write, which partitions a transaction has, and how it ends
+    share_state     which records of a partition a share group has finished
     patterns        regular expressions of subscriptions, in RE2's syntax
-    records         the records of `__consumer_offsets` and `__transaction_state`
+    records         the records of the coordinators' topics
     answers         replies and errors that groups and transactions share
     contact         more time for clients after the broker has stalled
 """

@@ -1,4 +1,4 @@
-"""Runs the group and transaction coordinators on the partitions of their internal topics.
+"""Runs the group, transaction and share coordinators on the partitions of their internal topics.
 
 For example, group "billing" belongs to partition 12 of `__consumer_offsets`. The broker that leads this partition has a
 `Shard` for it: a replicated machine (`barnabas.replicated`), the partition as its log, and the loading that brings the
