@@ -79,8 +79,11 @@ def streams_config(settings: Settings) -> StreamsConfig:
     assignors = {name.rpartition(".")[2] for name in settings.list("group.streams.assignors")}
     if assignors not in ({STICKY}, {"StickyTaskAssignor"}):  # Apache Kafka also accepts the name of the class
         mistakes["group.streams.assignors"] = f"the only assignor is {STICKY}"
-    if len(set(config.rack_tags)) < len(config.rack_tags):
-        mistakes["group.streams.rack.aware.assignment.tags"] = "a tag is named twice"
+    interval = config.assignment_interval_ms
+    if not interval.lowest <= interval.value <= interval.highest:  # a running broker can change this one
+        mistakes["group.streams.assignment.interval.ms"] = (
+            f"{interval.value} is not between the broker's bounds, {interval.lowest} and {interval.highest}"
+        )
     if mistakes:
         raise SettingsError([f"{settings.place(name)}: {name}: {mistake}" for name, mistake in mistakes.items()])
     return config

@@ -61,6 +61,7 @@ class StreamThread:
         self._group = group
         self._about = {"topology": wanted, "process_id": member_id, "rebalance_timeout_ms": 30_000, **about}
         self._reported: Tasks | None = None
+        self._has_news = False
         self._endpoint_epoch = -1
 
     @property
@@ -68,7 +69,7 @@ class StreamThread:
         return str(self._about["process_id"])
 
     def request(self, **fields: Any) -> Request:
-        """Its next heartbeat. That names its tasks only if they have changed since the last answer."""
+        """Its next heartbeat. That names its tasks only after a new assignment or a failure."""
         said: dict[str, Any] = {
             "group_id": self._group,
             "member_id": self.id,
@@ -92,12 +93,17 @@ class StreamThread:
             return
         self.epoch, self._endpoint_epoch = answer.member_epoch, answer.endpoint_information_epoch
         if answer.active_tasks is not None:
-            self.told = tasks_of(answer.active_tasks, answer.standby_tasks, answer.warmup_tasks)
+            told = tasks_of(answer.active_tasks, answer.standby_tasks, answer.warmup_tasks)
+            self._has_news |= told != self.told
+            self.told = told
         if answer.partitions_by_user_endpoint is not None:
             self.endpoints = answer.partitions_by_user_endpoint
 
     def catch_up(self) -> None:
+        """It confirms each new assignment, even if the next one has undone it before it could run."""
         self.running = self.told
+        if self._has_news:
+            self._reported, self._has_news = None, False
 
     def give_up(self) -> None:
         """It drops all tasks, and joins again."""
