@@ -35,6 +35,7 @@ class ShareGroupSettings(msgspec.Struct, frozen=True, kw_only=True):
     session_timeout_ms: int = 45_000
     heartbeat_interval_ms: int = 5_000
     assignment_interval_ms: int = 1_000
+    min_readers: int = 2
     record_lock_duration_ms: int = 30_000
     delivery_count_limit: int = 5
     partition_max_record_locks: int = 2_000
@@ -82,6 +83,7 @@ class ShareSettings:
             session_timeout_ms=number("session.timeout.ms"),
             heartbeat_interval_ms=number("heartbeat.interval.ms"),
             assignment_interval_ms=number("assignment.interval.ms", of_broker.get(_ASSIGNMENT_INTERVAL)),
+            min_readers=self._setting("barnabas.share.min.readers"),
             record_lock_duration_ms=number("record.lock.duration.ms"),
             delivery_count_limit=number("delivery.count.limit"),
             partition_max_record_locks=number("partition.max.record.locks"),

@@ -32,6 +32,10 @@ def _bootstrap_or_cluster(value: Any, name: str) -> Any:
     return value if hasattr(value, "view") else nouns.bootstrap(value, name)  # `cluster` imports this module
 
 
+def _name_or_policy(value: Any, name: str) -> Any:
+    return value if isinstance(value, str) else having("attempts", "a DeadLetters or the name of a topic")(value, name)
+
+
 def _limit(value: Any, name: str) -> Any:
     """A limit that only the client knows, so that it may be infinite."""
     return value if value == math.inf else int64(value, name)
@@ -82,7 +86,7 @@ _BY_TYPE: Final[Mapping[str, Rule]] = {
     "Topics": nouns.subscription,
     "RebalanceCallback": function,
     "Callable[[ConsumerRecord[K, V]], object]": function,
-    "DeadLetters | str": anything,
+    "DeadLetters | str": _name_or_policy,
     "AnyPartitioner": _name_or_function,
     "Traceable": _traceable,
     "Iterable[str | Assignor]": nouns.strategy,

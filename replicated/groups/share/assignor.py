@@ -1,11 +1,12 @@
 """The `simple` assignor of share groups.
 
-With 3 members and 7 partitions, they get 3, 2 and 2. With 7 members and 3 partitions, each partition gets 3 members,
-so two members read two partitions.
+With 3 members and 7 partitions, each partition gets 2 members, so the members read 5, 5 and 4 partitions. With 7
+members and 3 partitions, each partition gets 3 members, so two members read two partitions.
 
 Topics with the same subscribers are shared out together. Among them, every partition has the same number of members:
-the smallest with which no member is idle. The members' numbers of partitions differ by at most one. Within these rules
-members keep the partitions that they have.
+the smallest with which no member is idle, but at least `min_readers`. A second reader takes a dead member's records at
+once, while a new assignment would wait for heartbeats. The members' numbers of partitions differ by at most one. Within
+these rules members keep the partitions that they have.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from barnabas.replicated.groups.assignors.spec import Assignment, MemberSpec, Pa
 from barnabas.replicated.groups.share.group import Place, partitions_of, places_of
 
 
-def assign(members: Mapping[str, MemberSpec], assignable: Partitions) -> Assignment:
+def assign(members: Mapping[str, MemberSpec], assignable: Partitions, min_readers: int) -> Assignment:
     """The new target of each member."""
     by_subscribers: dict[tuple[str, ...], dict[bytes, frozenset[int]]] = {}
     member_ids = sorted(members)
@@ -31,7 +32,7 @@ def assign(members: Mapping[str, MemberSpec], assignable: Partitions) -> Assignm
         readers = Counter(place for places in before.values() for place in places)
         kept = {each: sum(readers[place] for place in before[each]) for each in subscribers}
         order = sorted(subscribers, key=lambda each: (-len(before[each]), -kept[each], len(result[each])))
-        for member_id, places in _Sharing(order, places_of(partitions)).share_out(before).items():
+        for member_id, places in _Sharing(order, places_of(partitions), min_readers).share_out(before).items():
             result[member_id] += places
     return {member_id: partitions_of(places) for member_id, places in result.items()}
 
@@ -43,8 +44,8 @@ def _among(target: Partitions, partitions: Partitions) -> list[Place]:
 class _Sharing:
     """Shares out partitions among members that may all read them. The first members get the larger shares."""
 
-    def __init__(self, members: Sequence[str], places: Sequence[Place]) -> None:
-        readers = -(-len(members) // len(places))
+    def __init__(self, members: Sequence[str], places: Sequence[Place], min_readers: int) -> None:
+        readers = max(-(-len(members) // len(places)), min(min_readers, len(members)))
         share, larger = divmod(readers * len(places), len(members))
         self._quota = {member: share + (rank < larger) for rank, member in enumerate(members)}
         self._held: dict[str, set[Place]] = {member: set() for member in members}

@@ -72,7 +72,7 @@ class Heartbeats:
             group_epoch = self._group_epoch(group, names, draft, resubscribed=member.topic_names != before.topic_names)
             is_due = may_assign(group.assigned_at_ms, settings.assignment_interval_ms, draft.now_ms)
             if group_epoch > epoch and (is_due or not any(target.values())):  # an idle group has no work to disturb
-                epoch, target = group_epoch, self._new_target(group, members, group_epoch, draft)
+                epoch, target = group_epoch, self._new_target(group, members, group_epoch, settings.min_readers, draft)
             lacks_state = bool(without_state(group, names, image))
             if not draft.records and not lacks_state and epoch == group_epoch:
                 group.settled_at = image.offset
@@ -124,12 +124,12 @@ class Heartbeats:
         return group.epoch
 
     def _new_target(
-        self, group: ShareGroup, members: Mapping[str, ShareMember], epoch: int, draft: Draft
+        self, group: ShareGroup, members: Mapping[str, ShareMember], epoch: int, min_readers: int, draft: Draft
     ) -> dict[str, Partitions]:
         subscriptions = {member.topic_names for member in members.values()}
         ids = {names: frozenset(SubscribedTopics(self._image(), names)) for names in subscriptions}
         specs = {each.id: MemberSpec(ids[each.topic_names], group.target.get(each.id, {})) for each in members.values()}
-        target = assign(specs, group.stored.initialized)
+        target = assign(specs, group.stored.initialized, min_readers)
         draft.records += [
             records.target_record(group.id, member_id, partitions)
             for member_id, partitions in target.items()

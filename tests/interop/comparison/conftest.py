@@ -85,7 +85,8 @@ def _barnabas(stack: contextlib.ExitStack, bootstrap: str | None, settings: Mapp
     """The cluster at `bootstrap`, or one of our own."""
     if bootstrap is not None:
         return Side("Barnabas", bootstrap.split(","))
-    running = stack.enter_context(cluster(brokers=3, controllers=1, overrides=settings))
+    assigns_as_kafka = {**settings, "barnabas.share.min.readers": "1"}
+    running = stack.enter_context(cluster(brokers=3, controllers=1, overrides=assigns_as_kafka))
 
     def restart(broker: int, while_down: Callable[[], None]) -> None:
         running.node(broker).stop()

@@ -16,8 +16,9 @@ from tests.support.coordinators.group_harness import GroupHarness
 class ShareHarness(GroupHarness):
     """The group is "g". A topic's id is its name, padded."""
 
-    def __init__(self, max_size=200, **topics):
-        settings = ShareSettings(lambda name: node_definitions()[name].default, 1)
+    def __init__(self, max_size=200, min_readers=1, **topics):
+        given = {"barnabas.share.min.readers": min_readers}
+        settings = ShareSettings(lambda name: given.get(name) or node_definitions()[name].default, 1)
         super().__init__(GroupConfig(share=ShareConfig(max_size=max_size, settings_of=settings.of_group)))
         self.epochs = {}
         """The epoch that each member was told last."""

@@ -12,11 +12,11 @@ from barnabas.replicated.groups.share.group import places_of
 T, U = b"t", b"u"
 
 
-def assigned(subscriptions, counts, before=None):
+def assigned(subscriptions, counts, before=None, min_readers=1):
     specs = {
         each: MemberSpec(frozenset(topics), (before or {}).get(each, {})) for each, topics in subscriptions.items()
     }
-    return assign(specs, {topic: frozenset(range(count)) for topic, count in counts.items()})
+    return assign(specs, {topic: frozenset(range(count)) for topic, count in counts.items()}, min_readers)
 
 
 def alike(members):
@@ -28,17 +28,18 @@ ROUNDS = st.lists(
 )
 
 
-@given(ROUNDS)
-def test_partitions_and_members_are_balanced_whatever_came_before(rounds):
+@given(ROUNDS, st.integers(1, 4))
+def test_partitions_and_members_are_balanced_whatever_came_before(rounds, min_readers):
     target = {}
     for members, of_t, of_u in rounds:
-        target = assigned(alike(members), {T: of_t, U: of_u}, target)
+        target = assigned(alike(members), {T: of_t, U: of_u}, target, min_readers)
         readers = Counter(place for partitions in target.values() for place in places_of(partitions))
         everything = places_of({T: range(of_t), U: range(of_u)})
-        assert readers == dict.fromkeys(everything, -(-len(members) // len(everything)))
+        each = max(-(-len(members) // len(everything)), min(min_readers, len(members)))
+        assert readers == dict.fromkeys(everything, each)
         shares = [len(places_of(partitions)) for partitions in target.values()]
         assert 1 <= min(shares) >= max(shares) - 1
-        assert assigned(alike(members), {T: of_t, U: of_u}, target) == target
+        assert assigned(alike(members), {T: of_t, U: of_u}, target, min_readers) == target
 
 
 def test_a_new_member_takes_partitions_and_nothing_else_moves():

@@ -240,3 +240,9 @@ def test_a_group_with_offsets_does_not_become_a_share_group(h):
     h.ask(commit({"t": {0: 1}}, group="g"))
     assert refusal(h.beat, "a", ["t"]) == "GROUP_ID_NOT_FOUND"
     assert refusal(h.share, lambda share, draft: share.handle_alter("g", {}, draft)) == "GROUP_ID_NOT_FOUND"
+
+
+def test_by_default_each_partition_has_a_second_reader():
+    h = ShareHarness(min_readers=None, t=3)
+    assigned = h.settle(a=["t"], b=["t"], c=["t"])
+    assert sorted(each for places in assigned.values() for each in places) == ["t0", "t0", "t1", "t1", "t2", "t2"]
