@@ -7,6 +7,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
 from confluent_kafka import KafkaException
@@ -73,7 +74,7 @@ class Run:
                 self._add(CLIENT_TABLE, python_clients(ours))
         if queues.QUEUE_TABLE in names:
             with self._step(queues.QUEUE_TABLE):
-                self._add(queues.QUEUE_TABLE, queues.compare(compiled, min(loads)))
+                queues.compare(compiled, min(loads), partial(self.results.column, queues.QUEUE_TABLE))
         for name, scenario in more.items():
             for contender in compiled:
                 if name in names and not (name in ONLY_BARNABAS and contender.name != BARNABAS):

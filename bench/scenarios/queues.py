@@ -45,9 +45,9 @@ _QUICK_JOINS: Final = {"group.share.heartbeat.interval.ms": "1000", "group.share
 class _Queue:
     """A cluster with its consumers."""
 
-    def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
+    def __init__(self, cluster: Cluster, figures: Figures, stack: contextlib.ExitStack) -> None:
         self.cluster = cluster
-        self.figures: Figures = {}
+        self.figures = figures
         topics.create(cluster, "jobs", PARTITIONS)
         _start_at_earliest(cluster, "workers")
         self._pool = Pool(cluster.bootstrap, "workers", "jobs", CONSUMERS)
@@ -86,8 +86,8 @@ class _Queue:
         return max(samples)
 
 
-def compare(contenders: Sequence[Contender], nodes: int) -> dict[str, Figures]:
-    """The figures of each contender."""
+def compare(contenders: Sequence[Contender], nodes: int, column: Callable[[str], Figures]) -> None:
+    """`column` returns a contender's figures, by its name."""
     replicas = min(3, nodes)
     settings = {
         **SOON_DELETED,
@@ -96,26 +96,27 @@ def compare(contenders: Sequence[Contender], nodes: int) -> dict[str, Figures]:
         "share.coordinator.state.topic.min.isr": str(max(1, replicas - 1)),
     }
     with contextlib.ExitStack() as stack:
-        queues = [_Queue(stack.enter_context(started(each, nodes, settings)), stack) for each in contenders]
+        clusters = [stack.enter_context(started(each, nodes, settings)) for each in contenders]
+        queues = [_Queue(cluster, column(cluster.name), stack) for cluster in clusters]
         for queue in queues:
             queue.warm()
         windows: dict[_Queue, list[Window]] = {queue: [] for queue in queues}
         for queue in (*turns.rounds(queues), *turns.rounds(queues[::-1])):
             windows[queue].append(queue.window())
         for queue, own in windows.items():
-            figures = queue.figures
-            figures[RATE] = statistics.median(each.rate for each in own)
-            figures[COST] = statistics.median(each.cost for each in own) * 1e6
-            figures["memory with 450,000 records waiting, MB"] = queue.most_memory(BATCHES)
-            figures["memory with ten times as many, MB"] = queue.most_memory(10 * BATCHES)
+            queue.figures[RATE] = statistics.median(each.rate for each in own)
+            queue.figures[COST] = statistics.median(each.cost for each in own) * 1e6
+        if any(each.name == KAFKA for each in contenders):
+            ours, theirs = column(BARNABAS), column(KAFKA)
+            ours["records a second, as a ratio to Kafka's"] = ours[RATE] / theirs[RATE]
+            ours["server CPU, as a ratio to Kafka's"] = ours[COST] / theirs[COST]
+        print("  killed consumers, and memory", file=sys.stderr, flush=True)
+        for queue in queues:
             times = [_kill(queue.cluster, f"killed-{number}") for number in range(KILLS)]
-            figures["a killed consumer's record comes again after, ms"] = statistics.median(times) * 1000
-    columns = {queue.cluster.name: queue.figures for queue in queues}
-    if KAFKA in columns:
-        ours, theirs = columns[BARNABAS], columns[KAFKA]
-        ours["records a second, as a ratio to Kafka's"] = ours[RATE] / theirs[RATE]
-        ours["server CPU, as a ratio to Kafka's"] = ours[COST] / theirs[COST]
-    return columns
+            queue.figures["a killed consumer's record comes again after, ms"] = statistics.median(times) * 1000
+        for queue in queues:
+            queue.figures["memory with 450,000 records waiting, MB"] = queue.most_memory(BATCHES)
+            queue.figures["memory with ten times as many, MB"] = queue.most_memory(10 * BATCHES)
 
 
 def _kill(cluster: Cluster, name: str) -> float:
