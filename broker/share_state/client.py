@@ -21,6 +21,7 @@ from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.share_state.batches import joined
 from barnabas.replicated.share_state.calls import Call, Delete, Initialize, Outcome, Read, Summarize, Write
+from barnabas.server.late_imports import import_late
 from barnabas.server.logging import get_logger
 
 if TYPE_CHECKING:
@@ -169,8 +170,7 @@ class ShareStateClient:
     # Other brokers
 
     async def _drive(self, lane: _Lane) -> None:
-        from barnabas.broker.share_state import wire  # noqa: PLC0415 - ten classes of messages that few brokers need
-
+        wire = import_late("barnabas.broker.share_state.wire")  # ten classes of messages that few brokers need
         while self._lanes[lane]:
             asked, self._lanes[lane] = _next_request(self._lanes[lane])
             request = wire.request_for([_joint_call(alike) for alike in asked.values()])

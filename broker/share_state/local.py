@@ -13,6 +13,7 @@ from barnabas.protocol.records.compression import Compression
 from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.records import SHARE_STATES
 from barnabas.replicated.share_state.values import ShareKey
+from barnabas.server.late_imports import import_late
 
 if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
@@ -61,10 +62,10 @@ def _kind(context: BrokerContext) -> CoordinatorKind[ShareCoordinator]:
     prune_interval = settings.seconds("share.coordinator.state.topic.prune.interval.ms")
 
     def new_machine(partition: int) -> ShareCoordinator:
-        from barnabas.replicated.share_state.machine import ShareCoordinator, ShareStateConfig  # noqa: PLC0415
-
-        config = ShareStateConfig(updates, cold_interval, prune_interval)
-        return ShareCoordinator(config, context.image, _Pruner(context.replicas, partition))
+        module = import_late("barnabas.replicated.share_state.machine")
+        make: type[ShareCoordinator] = module.ShareCoordinator
+        config = module.ShareStateConfig(updates, cold_interval, prune_interval)
+        return make(config, context.image, _Pruner(context.replicas, partition))
 
     return CoordinatorKind(
         name="share",
