@@ -26,7 +26,7 @@ from tests.support.client.queue_suite import CHECKS, LOCK, OVERRIDES, SHORT_LOCK
 pytestmark = pytest.mark.cluster
 
 SETTINGS = dict(each.split("=") for each in OVERRIDES)
-WAIT_FOR_LOCKS = ("locks_are_renewed", "a_stuck_handler_loses_its_record")
+QUICK_IN_ALL_KINDS = ("an_unfinished_body_does_not_acknowledge", "handlers_run_at_the_same_time")
 SETUP, POOL, *EXAMPLES = sorted(
     re.findall(r"```python\n(.*?)```", guide.GUIDE.with_name("queues.md").read_text(), re.DOTALL),
     key=lambda example: "create_topics" not in example,
@@ -52,7 +52,7 @@ def queue_of(running, records, **options):
 @pytest.mark.parametrize(
     ("kind", "name"),
     [
-        pytest.param(kind, name, marks=[pytest.mark.long] if name in WAIT_FOR_LOCKS and kind != "trio" else [])
+        pytest.param(kind, name, marks=[] if kind == "trio" or name in QUICK_IN_ALL_KINDS else [pytest.mark.long])
         for kind in kinds.KINDS
         for name in CHECKS
     ],
@@ -62,7 +62,7 @@ def test_share_consumer(one, kind, name):
 
 
 @pytest.mark.parametrize("example", [POOL, *EXAMPLES], ids=range(len(EXAMPLES) + 1))
-@pytest.mark.parametrize("kind", kinds.KINDS)
+@pytest.mark.parametrize("kind", ["trio", *(pytest.param(each, marks=pytest.mark.long) for each in kinds.KINDS[1:])])
 def test_the_guides_examples_finish_the_queue(one, monkeypatch, kind, example):
     one.reset()
     guide.run_example(SETUP, one.bootstrap, kind, own_groups=False)

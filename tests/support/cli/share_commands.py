@@ -10,29 +10,31 @@ def check_share_groups_are_consumed_seen_moved_and_deleted(barnabas):
     barnabas("produce", topic, stdin=b"a\nb\nc\nd\n")
     assert barnabas("consume", topic, "--queue", group, "--max-records", "1") == "a\n"
 
-    def has_lag(start, lag):
+    def has_lag(starts, lag):
+        """Apache Kafka's stored start offset is one write behind."""
+
         def look():
             [found] = barnabas.json("share", "describe", group)
             assert (found["state"], found["members"], found["lag"]) == ("Empty", [], lag)
-            assert found["partitions"] == [
-                {"topic": topic, "partition": 0, "start_offset": start, "lag": lag, "error": None}
-            ]
+            [partition] = found["partitions"]
+            assert partition.pop("start_offset") in starts
+            assert partition == {"topic": topic, "partition": 0, "lag": lag, "error": None}
 
         barnabas.until(look)
 
-    has_lag(1, 3)
+    has_lag((0, 1), 3)
     assert "total lag: 3" in barnabas("share", "describe", group)
     assert barnabas.json("group", "lag", group)["total"] == 3
     assert barnabas.json("group", "describe", group)[0]["type"] == "share"
     assert barnabas("consume", topic, "--queue", group) == "b\nc\nd\n"
-    has_lag(4, 0)
+    has_lag((1, 4), 0)
     assert barnabas("consume", topic, "--queue", group) == ""
 
-    back = ("reset-offsets", group, "--all-topics", "--shift-by", "-2")
+    back = ("reset-offsets", group, "--all-topics", "--to-offset", "2")
     assert "barnabas share reset-offsets" in barnabas("group", *back, code=1)
     assert "nothing was changed" in barnabas("share", *back)
     [change] = barnabas.json("share", *back, "--execute")["partitions"]
-    assert (change["before"], change["after"]) == (4, 2)
+    assert (change["before"], change["after"]) in ((1, 2), (4, 2))
     assert barnabas("consume", topic, "--queue", group) == "c\nd\n"
 
     barnabas("group", "reset-offsets", other, "--topic", topic, "--to-earliest", "--execute")
