@@ -14,6 +14,7 @@ import trio
 from barnabas.broker.share_state.client import ShareStateClient
 from barnabas.broker.share_state.local import _Pruner
 from barnabas.broker.shares.share_partition import SharePartition
+from barnabas.replicated.share_state.calls import Write
 from barnabas.replicated.share_state.machine import ShareCoordinator
 from barnabas.replicated.share_state.values import ShareKey
 from tests.simulation.history.queues import Leader, Queue, QueueKey, Stored
@@ -52,6 +53,7 @@ class QueueWatch:
                 (SharePartition, "acknowledge", self._acknowledge),
                 (SharePartition, "leave", self._leave),
                 (ShareStateClient, "write", self._write),
+                (ShareCoordinator, "handle", self._handle),
                 (ShareCoordinator, "replay", self._replay),
                 (_Pruner, "reply", self._prune),
             ):
@@ -60,11 +62,14 @@ class QueueWatch:
 
     @contextmanager
     def _checking(self) -> Iterator[None]:
-        """Nothing counts that a process does in the step in which it dies."""
+        """Nothing counts that a process does in the step in which it dies.
+
+        After records were lost by right, a group may begin again. Then it only has to finish in the end.
+        """
         try:
             yield
         except Violation as violation:
-            if self._node().handle is not None and self._violation is None and not self._world.history.expects_nothing:
+            if self._node().handle is not None and self._violation is None and not self._world.history.losses:
                 self._violation = Violation(f"{self._node()}: {violation}")
                 self._noticed.set()
 
@@ -132,6 +137,14 @@ class QueueWatch:
                 queue = self._of(key)
                 queue.log_start = max(queue.log_start, replica.log.log_start_offset)
         original(client, key, *args)
+
+    def _handle(self, original: Any, machine: Any, call: Any, *args: Any) -> Any:
+        decision = original(machine, call, *args)
+        state = machine.states.get(call.key)
+        with self._checking():
+            if isinstance(call, Write) and decision.records and call.change.leader_epoch < state.leader_epoch:
+                raise Violation(f"deposed leader: {call} is stored after a read in epoch {state.leader_epoch}")
+        return decision
 
     def _replay(self, original: Any, machine: Any, records: Any, last_offset: int, epoch: int) -> None:
         keys = [ShareKey(each.key.group_id, each.key.topic_id, each.key.partition) for each in records]

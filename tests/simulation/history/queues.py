@@ -8,7 +8,8 @@ memory. But it can store nothing once its successor has read the state. So the p
 - not the owner: a leader takes an outcome only from the member that it has last given the record to.
 - not stored: a leader confirms an outcome only after a coordinator has stored it.
 - forgotten: no record of a coordinator lowers the start offset, a count or a state. Pruning spares the snapshots.
-- deposed leader: a leader confirms no outcome that arrives after a later leader has delivered records.
+- deposed leader: a leader confirms no outcome that arrives after a later leader has delivered records. A coordinator
+  stores no write of a leader whose successor has read.
 - delivered again: once a record is confirmed as accepted or rejected, no leader of that or a later epoch delivers it.
 - count goes back: a leader counts each delivery. A later leader may repeat the last count, unless a release was
   confirmed. No count is over the limit.

@@ -70,7 +70,7 @@ class Worker(Lives):
                     await handle(record)
                     consumer.acknowledge(record)  # unless it has another outcome
                 await consumer.commit()
-                for record in records if losses == self.world.history.losses else ():
+                for record in () if self.world.history.losses else records:
                     self._of(record).committed(record.offset, consumer._member.id)
 
     def _of(self, record: Any) -> Queue:
