@@ -23,7 +23,7 @@ from bench import turns
 from bench.report.results import Figures
 from bench.scenarios.warm import SOON_DELETED
 from bench.servers.cluster import Cluster, started
-from bench.servers.contenders import BARNABAS, KAFKA, Contender
+from bench.servers.contenders import Contender
 from bench.warmup import Window, measure, warm_up
 from bench.workloads import topics
 from bench.workloads.driver import ClientFailure
@@ -106,10 +106,6 @@ def compare(contenders: Sequence[Contender], nodes: int, column: Callable[[str],
         for queue, own in windows.items():
             queue.figures[RATE] = statistics.median(each.rate for each in own)
             queue.figures[COST] = statistics.median(each.cost for each in own) * 1e6
-        if any(each.name == KAFKA for each in contenders):
-            ours, theirs = column(BARNABAS), column(KAFKA)
-            ours["records a second, as a ratio to Kafka's"] = ours[RATE] / theirs[RATE]
-            ours["server CPU, as a ratio to Kafka's"] = ours[COST] / theirs[COST]
         print("  killed consumers, and memory", file=sys.stderr, flush=True)
         for queue in queues:
             times = [_kill(queue.cluster, f"killed-{number}") for number in range(KILLS)]

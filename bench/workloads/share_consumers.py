@@ -94,7 +94,7 @@ def _work(bootstrap: str, group: str, topic: str, working: Event, counts: Any, o
         pipe.recv()
         numbers, wrong = array("q"), ""
         while working.is_set():
-            messages = list(consumer.poll(0.05))
+            messages: list[Any] = list(consumer.poll(0.05))
             got = [each.offset() * PARTITIONS + each.partition() for each in messages]
             if [each.value() for each in messages] != [VALUES[number // PARTITIONS % batch] for number in got]:
                 wrong = f"other values, or the errors {[each.error() for each in messages if each.error()]}"
