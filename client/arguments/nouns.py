@@ -22,6 +22,7 @@ from barnabas.client.arguments.rules import (
     whole,
     wrong,
 )
+from barnabas.client.columns import Columns
 from barnabas.client.deserializer import RecordDeserializer
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.positions import ConsumerRecord, OffsetAndMetadata
@@ -84,8 +85,13 @@ def by_place(item: Rule, example: str) -> Rule:
 
 def milliseconds(value: Any, name: str) -> int:
     """A point in time as ms since 1970, also from a datetime."""
-    found: int = round(value.timestamp() * 1000) if isinstance(value, datetime) else int64(value, name)
-    return found
+    if not isinstance(value, datetime):
+        found: int = int64(value, name)
+        return found
+    try:
+        return round(value.timestamp() * 1000)
+    except ValueError:  # pandas' NaT is a datetime
+        raise wrong(value, name, "a point in time") from None
 
 
 def offset_spec(value: Any, name: str) -> Any:
@@ -107,7 +113,7 @@ def starts(value: Any, name: str) -> Any:
 
 
 def offsets_to_commit(value: Any, name: str) -> Any:
-    """An offset for each partition. Records stand for the offsets after them."""
+    """An offset for each partition. Records and columns stand for the offsets after them."""
 
     def commit(each: Any, name: str) -> Any:
         if not isinstance(each, OffsetAndMetadata):
@@ -116,6 +122,8 @@ def offsets_to_commit(value: Any, name: str) -> Any:
         optional(text)(each.metadata, f"the metadata of {name}")
         return each
 
+    if isinstance(value, Columns):
+        return {(value.topic, value.partition): max(value.offsets) + 1} if value else {}
     records = [value] if isinstance(value, ConsumerRecord) else value
     if isinstance(records, list | tuple) and all(isinstance(each, ConsumerRecord) for each in records):
         return {(each.topic, each.partition): each.offset + 1 for each in sorted(records, key=lambda r: r.offset)}

@@ -9,8 +9,9 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Mapping
 from datetime import timedelta
-from inspect import iscoroutinefunction
+from inspect import isasyncgenfunction, isawaitable, iscoroutinefunction, isgeneratorfunction, signature
 from numbers import Integral, Number
+from types import AsyncGeneratorType, GeneratorType
 from typing import Any, Final
 
 from barnabas.client.errors import ConfigurationError
@@ -110,6 +111,44 @@ def plain_function(value: Any, name: str) -> Any:
     if iscoroutinefunction(value):
         raise ConfigurationError(f"{name} must be a plain function, not an async one")
     return function(value, name)
+
+
+def callback(value: Any, name: str) -> Any:
+    """A function that is called for its effect. A call of a generator function would have none."""
+    if isgeneratorfunction(value) or isasyncgenfunction(value):
+        raise _never_runs(name)
+    return function(value, name)
+
+
+def handler(value: Any, name: str) -> Any:
+    """A callback that takes one record. With other parameters, it would turn every record into a dead letter."""
+    callback(value, name)
+    try:
+        parameters = signature(value, follow_wrapped=False)  # a decorator may supply arguments
+    except ValueError:  # some built-in functions have no signature
+        return value
+    try:
+        parameters.bind(None)
+    except TypeError as error:
+        raise ConfigurationError(f"{name} must take one argument, the record: {error}") from None
+    return value
+
+
+def check_has_run(result: object, name: str) -> None:
+    """For the result of a callback. A lambda or a decorator hides a generator function until it is called."""
+    if isinstance(result, GeneratorType | AsyncGeneratorType):
+        raise _never_runs(name)
+
+
+def check_has_ended(result: object, name: str) -> None:
+    """The same for a blocking client, which cannot await the result."""
+    if isawaitable(result):
+        raise ConfigurationError(f"{name} must be a plain function, but it returned something to await")
+    check_has_run(result, name)
+
+
+def _never_runs(name: str) -> ConfigurationError:
+    return ConfigurationError(f"{name} is a generator, so its code would never run: remove its `yield`")
 
 
 def instance_of(kind: type) -> Rule:

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import trio
 
-from barnabas.client.arguments import nouns
+from barnabas.client.arguments import nouns, rules
 from barnabas.client.callbacks import is_async
 from barnabas.client.groups.assignor import Assignor, MemberAssignment, MemberSubscription
 
@@ -19,7 +19,7 @@ def in_threads(settings: Mapping[str, Any], *functions: str) -> dict[str, Any]:
     changed = dict(settings)
     for name in functions:
         if callable(changed.get(name)):
-            changed[name] = partial(_in_own_thread, changed[name])
+            changed[name] = partial(_in_own_thread, rules.callback(changed[name], name))
     if (given := changed.get(name := "partition_assignment_strategy")) is not None:
         changed[name] = [
             _InThreads(each) if isinstance(each, Assignor) else each for each in nouns.strategy(given, name)

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
-from inspect import isawaitable
 from typing import Any, TypeVar
 
-from barnabas.client.arguments.rules import plain_function
+from barnabas.client.arguments import rules
 from barnabas.client.blocking.client_thread import ClientThread
 from barnabas.client.consumer.consumer import Consumer
 from barnabas.client.consumer.handling import Handling
 from barnabas.client.dead_letters.policy import DeadLetters
 from barnabas.client.deserializer import UndecodableRecord
-from barnabas.client.errors import ClientClosed, ConfigurationError
+from barnabas.client.errors import ClientClosed
 from barnabas.client.positions import ConsumerRecord
 
 T = TypeVar("T")
@@ -27,7 +26,8 @@ def handle_records(
     dead_letters: DeadLetters | str,
 ) -> None:
     """`records` is the blocking consumer whose thread this is."""
-    handling = Handling(thread.client, plain_function(handler, "handler"), dead_letters)
+    rules.plain_function(handler, "handler")
+    handling = Handling(thread.client, rules.handler(handler, "handler"), dead_letters)
 
     def step(run: Callable[..., Awaitable[T]], *arguments: object) -> T:
         return thread.call(lambda _: run(*arguments))
@@ -42,8 +42,7 @@ def handle_records(
             except Exception as error:  # noqa: BLE001 - it is raised, or goes into the dead letter
                 if not step(handling.failed, original, error):
                     return
-        if isawaitable(result):
-            raise ConfigurationError("handler must be a plain function, but it returned something to await")
+        rules.check_has_ended(result, "handler")
 
     step(handling.prepare)
     thread.look(lambda _: handling.__enter__())

@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, Self, TypeVar, Unpack
 
 from barnabas.client.arguments import nouns
-from barnabas.client.arguments.rules import plain_function
+from barnabas.client.arguments.rules import check_has_ended, plain_function
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
 from barnabas.client.errors import UnreadableRecords
 from barnabas.client.positions import ConsumerRecord, Place
@@ -74,7 +74,7 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
         A handler that returns acknowledges its record. If the handler or a deserializer raises an exception, it is
         logged and the record is released. Ctrl-C waits for the running handlers, and a second Ctrl-C does not.
         """
-        plain_function(handler, "handler")
+        RULES["handler"](plain_function(handler, "handler"), "handler")
         errors: list[BaseException] = []
         ended = [threading.Event() for _ in range(RULES["concurrency"](concurrency, "concurrency"))]
         client = self._thread.client
@@ -113,10 +113,12 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
                 for record in self:
                     try:
                         with nullcontext() if spans is None else spans.processing(record):
-                            handler(record)
+                            result = handler(record)
                     except Exception:  # noqa: BLE001 - logged, and the group delivers the record again
                         log_failure(record)
                         _settle(self._thread, [record], RELEASE)
+                    else:
+                        check_has_ended(result, "handler")
                 return
             except UnreadableRecords as error:
                 log_unreadable(error)

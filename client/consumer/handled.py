@@ -8,6 +8,7 @@ from inspect import isawaitable
 from typing import TYPE_CHECKING, TypeVar
 
 from barnabas.client.arguments.checked import checked_arguments
+from barnabas.client.arguments.rules import check_has_run
 from barnabas.client.consumer.iteration import Iteration
 from barnabas.client.consumer.observing import Observing
 from barnabas.client.deserializer import UndecodableRecord
@@ -54,11 +55,12 @@ class Handled(Iteration[K, V], Observing[K, V]):
             try:
                 with self.traced(record):
                     if isawaitable(result := handler(record)):
-                        await result
-                return
+                        result = await result
+                break
             except Exception as error:  # noqa: BLE001 - it is raised, or goes into the dead letter
                 if not await self._step(partial(handling.failed, original, error)):
                     return
+        check_has_run(result, "handler")
 
     async def _step(self, step: Callable[[], Awaitable[T]]) -> T:
         """Under asyncio, handlers run in the caller's task, and only these steps run in trio."""

@@ -25,7 +25,7 @@ from barnabas.client.groups.requests import Requests
 from barnabas.client.groups.user_code import as_bytes, by_member, nonsense, run_user_code
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.settings import settings_of
-from barnabas.client.wrong_loop import TrioClient
+from barnabas.client.wrong_loop import TrioClient, check_trio
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest
 
 Protocols = Mapping[str, bytes] | Callable[[], Mapping[str, bytes] | Awaitable[Mapping[str, bytes]]]
@@ -129,6 +129,7 @@ class GroupMembership(TrioClient):
         self._failure_was_raised = False
 
     async def __aenter__(self) -> Self:
+        check_trio()
         if self._clock is not None or self._running.cancel_called:
             raise ConfigurationError("a membership can be opened only once: create a new one")
         if self._owns_cluster:

@@ -119,8 +119,11 @@ class Given:
 
 
 def _column(given: Any, name: str, count: int | None) -> list[Any]:
-    if type(given) is not list and (not is_collection(given) or isinstance(given, Mapping | Set)):
-        raise wrong(given, name, "a list with an item for each record")
+    if type(given) is not list:
+        if hasattr(type(given), "columns"):  # a table iterates over its columns or their names, not over its rows
+            raise ConfigurationError(f"{name} is a whole {type(given).__name__}: give one column, or a list of rows")
+        if not is_collection(given) or isinstance(given, Mapping | Set):
+            raise wrong(given, name, "a list with an item for each record")
     column = list(given)
     if count is not None and len(column) != count:
         raise ConfigurationError(f"the columns differ in length: {count} values, but {len(column)} {name}")

@@ -7,7 +7,7 @@ it. A receipt finds the new batch by the record's index.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 import msgspec
 
@@ -197,10 +197,19 @@ def record_size(key: Buffer | None, value: Buffer | None, headers: Sequence[tupl
 
 def copied(given: object, what: str) -> bytes:
     """The bytes of a key, a value or a header. Other types raise a TypeError that says what to do."""
+    if (view := _plain_bytes(given)) is not None:
+        return bytes(view)
+    kind = "text" if isinstance(given, str) else f"a {type(given).__name__}"
+    encode = "str.encode" if isinstance(given, str) else "..."
+    hint = f", or give the producer {what}_serializer={encode}" if what in ("key", "value") else ""
+    raise TypeError(f"the {what} is {kind}, not bytes: encode it{hint}")
+
+
+def _plain_bytes(given: Any) -> memoryview | None:
+    """NumPy also offers the memory of its strings, which is UTF-32, and of its arrays of objects, which is pointers."""
     try:
-        return bytes(memoryview(given))  # type: ignore[arg-type]
-    except TypeError:
-        kind = "text" if isinstance(given, str) else f"a {type(given).__name__}"
-        encode = "str.encode" if isinstance(given, str) else "..."
-        hint = f", or give the producer {what}_serializer={encode}" if what in ("key", "value") else ""
-        raise TypeError(f"the {what} is {kind}, not bytes: encode it{hint}") from None
+        view = memoryview(given)
+    except (TypeError, ValueError):
+        return None
+    types = "".join(view.format.split(":")[::2])  # the names of fields stand between colons
+    return None if isinstance(given, str) or "O" in types else view

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from datetime import datetime
+from numbers import Integral
 from typing import Any, Final, TypeAlias
 
 from barnabas.client.arguments import nouns
@@ -75,6 +76,6 @@ def timestamp_ms(timestamp: object) -> int:
     """A record's timestamp in ms, if the wire can express it."""
     if isinstance(timestamp, datetime):
         return nouns.milliseconds(timestamp, "timestamp")
-    if not isinstance(timestamp, int) or not -_INT64 <= timestamp < _INT64:
+    if not isinstance(timestamp, (int, Integral)) or not -_INT64 <= int(timestamp) < _INT64:
         raise ConfigurationError(f"timestamp={timestamp!r}; it is a whole number of milliseconds, or a datetime")
-    return timestamp
+    return int(timestamp)

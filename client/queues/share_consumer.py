@@ -14,7 +14,8 @@ import trio
 
 from barnabas.client.arguments import nouns
 from barnabas.client.arguments.checked import checked_arguments
-from barnabas.client.arguments.rules import Rule, anything, function, interval, positive_seconds, whole, wrong
+from barnabas.client.arguments.rules import Rule, anything, interval, positive_seconds, whole, wrong
+from barnabas.client.arguments.rules import handler as handler_rule
 from barnabas.client.background import Background
 from barnabas.client.callbacks import result_of
 from barnabas.client.cluster import Bootstrap, Cluster
@@ -58,7 +59,7 @@ RULES: Final[dict[str, Rule]] = {
     "fetch_max_bytes": whole(1),
     "max_processing_time": positive_seconds,
     "concurrency": whole(1),
-    "handler": function,
+    "handler": handler_rule,
     "record": anything,
     "records": anything,
 }
