@@ -41,6 +41,7 @@ from barnabas.client.errors import BrokerError, ClientError, NoBrokersAvailable,
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.metadata import NO_LEADER, Node
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.operations.dead_letters.survey import DeadLetterCause, DeadLetterSurvey
 from barnabas.protocol.errors import ErrorCode
 from tests.support.cli.command_harness import FakeAdmin, FakeClient, FakeConsumer, FakeProducer, Run, partition
 from tests.support.registry.memory_registry import MemoryConnections
@@ -307,6 +308,7 @@ class CommandScenario:
         self._registry: Final = MemoryConnections(monkeypatch)
         for name in ("produce", "consume", "end_to_end", "transactions"):
             monkeypatch.setattr(loads, name, FakeLoad())
+        monkeypatch.setattr("barnabas.cli.records.dead_letters.survey_dead_letters", _survey)
         monkeypatch.chdir(FOLDER)
         monkeypatch.setattr("barnabas.cli.transaction.command._now_ms", lambda: NOW_MS)
         monkeypatch.setattr("barnabas.cli.cluster.quorum._now_ms", lambda: NOW_MS)
@@ -348,6 +350,15 @@ class CommandScenario:
         said = result.output.decode("utf-8", "backslashreplace")
         lines = [line or "~" for line in said.splitlines()] + [f"! {line}" for line in result.err.splitlines()]
         return [*lines, *([f"exit {result.code}"] if result.code else [])] or ["(nothing)"]
+
+
+async def _survey(_: object, topic: str, **choice: Any) -> DeadLetterSurvey:
+    causes = [
+        DeadLetterCause("KeyError", "orders", "billing", 12, 1_000_000, NOW_MS, "'amount'", "Traceback\n\tin book\n"),
+        DeadLetterCause("unknown", None, None, 1, -1, (1 << 63) - 1, None, None),
+    ]
+    chosen = tuple(each for each in causes if choice["cause"] in (None, each.cause))
+    return DeadLetterSurvey(topic, **choice, spans={}, causes=chosen)
 
 
 async def _is_another_node(*_: object) -> bool:

@@ -37,6 +37,8 @@ LINES = [
     "share reset-offsets g --topic t --to-earliest",
     "share delete g",
     "share delete-offsets g --topic t",
+    "dead-letters show t",
+    "dead-letters replay t",
     "transaction list",
     "transaction describe x",
     "transaction find-hanging",
