@@ -9,7 +9,6 @@ itself, but it may await other methods.
 from __future__ import annotations
 
 import asyncio
-import logging
 import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Mapping
 from functools import partial, wraps
@@ -19,11 +18,11 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NoReturn, Self
 
 import trio
 
+from barnabas.client.aio.readers import Task, have_finished, with_callers
 from barnabas.client.errors import ClientClosed, ConfigurationError
 from barnabas.client.guest.calls import Call, call
 from barnabas.client.guest.waiting import Latch, in_trio
 
-_log: Final = logging.getLogger("barnabas.client")
 Method = Callable[..., Awaitable[Any]]
 
 
@@ -109,8 +108,10 @@ class AsyncioClient:
     method that undoes the call. It runs in trio, and gets the result or the error.
     """
     _block: _Block | None = None
-    _reader: asyncio.Task[Any] | None = None
+    _reader: Task | None = None
     """The task that last asked for records."""
+    _readers: list[Task]
+    """That task, and those for which it has asked."""
 
     def __init_subclass__(cls, in_callers_task: Collection[str] = (), **others: Any) -> None:
         super().__init_subclass__(**others)
@@ -143,7 +144,7 @@ class AsyncioClient:
         if (block := self._block) is None:
             return
         self._check_loop(block)
-        if error is None and self._reader is not None and not _has_finished(self._reader):
+        if error is None and self._reader is not None and not have_finished(self._readers):
             error = ClientClosed("the task that reads records has not finished its last one")
         try:
             await block.close(error)
@@ -155,13 +156,17 @@ class AsyncioClient:
         if (block := self._block) is not None:
             self._check_loop(block)
             if take_back is not None and hasattr(self, "__anext__"):
-                self._reader = asyncio.current_task()
+                self._note_reader()
         try:
             return await call(ask, None if take_back is None else partial(take_back, self))
         except ClientClosed as closed:
             if block is not None and block.failure is not None:
                 raise closed from block.failure
             raise
+
+    def _note_reader(self) -> None:
+        if (task := asyncio.current_task()) is not None and task is not self._reader:
+            self._reader, self._readers = task, with_callers(task)
 
     @staticmethod
     def _check_loop(block: _Block) -> None:
@@ -173,21 +178,6 @@ class AsyncioClient:
         def __enter__(self) -> NoReturn:
             name = type(self).__name__
             raise TypeError(f"this {name} needs `async with`: for plain code, use barnabas.client.blocking")
-
-
-def _has_finished(reader: asyncio.Task[Any]) -> bool:
-    """A service often reads in one task, cancels it, and closes the consumer in another. That block ends without an
-    error, but the record in hand may be half done.
-    """
-    if reader.cancelling() or reader.cancelled():
-        return False
-    if not reader.done():
-        return reader is asyncio.current_task()
-    error = reader.exception()
-    if error is not None and not isinstance(error, StopAsyncIteration):  # asyncio will not log it any more
-        _log.warning("the task that read records has failed, so its last record is not committed", exc_info=error)
-        return False
-    return True
 
 
 def _crossing(method: Method, take_back: Method | None) -> Method:

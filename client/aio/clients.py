@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from asyncio import current_task
 from functools import partial
 from time import monotonic
 from typing import Any, ClassVar, Final, Self, cast
@@ -71,7 +72,9 @@ class Consumer(AsyncioClient, TrioConsumer[K, V], in_callers_task=("handle", "_h
     _yield_at = 0.0
 
     async def __anext__(self) -> ConsumerRecord[K, V]:
-        """The next record. Other tasks run only when a new batch is needed."""
+        """The next record. Other tasks run only between two batches."""
+        if (block := self._block) is not None and current_task(block.loop) is not self._reader:
+            self._note_reader()
         while True:
             record = next(self._reading.batch, None)
             if record is not None:
@@ -87,6 +90,7 @@ class Consumer(AsyncioClient, TrioConsumer[K, V], in_callers_task=("handle", "_h
         if max_records is not None or max_wait is not None:
             ask = partial(super().next_batch, max_records, max_wait)
             return cast("list[ConsumerRecord[K, V]] | None", await self._call(ask, Consumer._return_unheard))
+        self._note_reader()
         try:
             while not (records := await self._reading.take_batch(self._go_to_next_batch)):
                 pass
@@ -104,7 +108,6 @@ class Consumer(AsyncioClient, TrioConsumer[K, V], in_callers_task=("handle", "_h
             self._yield_at = monotonic() + _LONGEST_TURN
         if self._block is not None:
             self._check_loop(self._block)
-        self._reader = asyncio.current_task()
         if not self._reading.is_open or not self._reading.next_batch_at_once():
             await self._call(self._reading.next_batch, Consumer._return_unheard)
 

@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import suppress
+from functools import partial
 
 import pytest
 
@@ -136,6 +137,62 @@ def test_the_record_of_another_task_is_committed_only_if_that_has_finished(boots
 
     assert asyncio.run(main()) == offset
     assert ("a bad record" in caplog.text) == (ending == "fails")
+
+
+async def in_a_task(call):
+    return await asyncio.ensure_future(call)
+
+
+@pytest.mark.parametrize("through", [partial(asyncio.wait_for, timeout=PATIENCE), in_a_task], ids=["wait_for", "task"])
+@pytest.mark.parametrize("take", [anext, lambda c: c.read(1), lambda c: c.read_columns(1)], ids=range(3))
+def test_a_record_that_another_task_has_fetched_is_not_committed_half_done(bootstrap, through, take):
+    async def read(consumer, topic, reached):
+        while consumer.consumed().get((topic, 0)) != 5:
+            await through(take(consumer))
+        reached.set()
+        await asyncio.Event().wait()
+
+    async def main():
+        topic, reached = await topic_of(bootstrap, 6), asyncio.Event()
+        async with member(bootstrap, topic) as consumer:
+            task = asyncio.create_task(read(consumer, topic, reached))
+            await reached.wait()
+            task.cancel()
+            await asyncio.wait([task])
+        return await committed(bootstrap, topic)
+
+    assert asyncio.run(main()) == 4
+
+
+def test_the_last_record_is_committed_after_wait_for_in_the_same_task(bootstrap):
+    async def main():
+        topic = await topic_of(bootstrap, 6)
+        async with member(bootstrap, topic) as consumer:
+            for _ in range(5):
+                await asyncio.wait_for(anext(consumer), PATIENCE)
+        return await committed(bootstrap, topic)
+
+    assert asyncio.run(main()) == 5
+
+
+@pytest.mark.parametrize("take", [anext, Consumer.next_batch], ids=range(2))
+def test_a_task_that_takes_over_within_a_batch_counts_as_the_reader(bootstrap, take):
+    async def read(consumer, reached):
+        await take(consumer)
+        reached.set()
+        await asyncio.Event().wait()
+
+    async def main():
+        topic, reached = await topic_of(bootstrap, 3), asyncio.Event()
+        async with member(bootstrap, topic) as consumer:
+            await anext(consumer)
+            task = asyncio.create_task(read(consumer, reached))
+            await reached.wait()
+            task.cancel()
+            await asyncio.wait([task])
+        return await committed(bootstrap, topic)
+
+    assert asyncio.run(main()) == 1
 
 
 def test_a_client_that_is_cancelled_in_any_turn_of_its_block_leaves_no_task(bootstrap):
