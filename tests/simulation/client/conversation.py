@@ -44,6 +44,9 @@ class Crash(Exception):
 class Conversation:
     """One seed."""
 
+    troubles: tuple[str, ...] = ("move", "nobody", "cut", "trim", "partition", "late", "gone", "coordinator", "broker")
+    list_sizes: tuple[int | None, ...] = (None, 1, 7, 100)
+
     def __init__(self, seed: int) -> None:
         rng = self.rng = random.Random(seed)
         with_both_protocols = [release for release in RELEASES if release >= _NEW_PROTOCOL_FROM]
@@ -98,7 +101,7 @@ class Conversation:
             await trio.sleep(self.rng.random() * 3)
             brokers, rng = self.brokers, self.rng
             place, leader = rng.choice(brokers.places()), rng.randrange(1, BROKERS + 1)
-            match rng.choice(("move", "nobody", "cut", "trim", "partition", "late", "gone", "coordinator", "broker")):
+            match rng.choice(self.troubles):
                 case "move":
                     brokers.elect(place, leader)
                 case "nobody":
@@ -209,7 +212,7 @@ class Conversation:
         ledger, rng = self.ledger, self.rng
         last: dict[Place, tuple[int, int]] = {}
         unsettled: list[tuple[int, int, Given]] = []
-        most, commits = rng.choice((None, 1, 7, 100)), rng.choice((0.5, 0.05))
+        most, commits = rng.choice(self.list_sizes), rng.choice((0.5, 0.05))
         while True:
             records = await consumer.next_batch(most, None if most is None else rng.random())
             assert records, "a group's records never end"

@@ -4,6 +4,7 @@ import pytest
 
 from tests.simulation.client.columns import run_columns_seed
 from tests.simulation.client.conversation import run_client_seed
+from tests.simulation.client.cut_logs import run_cut_logs_seed
 from tests.simulation.client.dead_letters import run_dead_letter_seed
 
 pytestmark = pytest.mark.long
@@ -12,6 +13,11 @@ pytestmark = pytest.mark.long
 @pytest.mark.parametrize("seed", [2, 3, 5, 6])
 def test_clients_keep_their_promises(seed):
     run_client_seed(seed)
+
+
+@pytest.mark.parametrize("seed", [1, 4])
+def test_no_record_is_skipped_if_a_log_is_cut_within_a_batch(seed):
+    run_cut_logs_seed(seed)
 
 
 @pytest.mark.parametrize("seed", [1, 2])

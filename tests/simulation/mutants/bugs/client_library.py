@@ -17,6 +17,7 @@ from barnabas.client.producer.accumulator import Batcher
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.errors import ErrorCode
 from tests.simulation.client.conversation import run_client_seed
+from tests.simulation.client.cut_logs import run_cut_logs_seed
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
 
 
@@ -79,7 +80,13 @@ MUTANTS: Final = (
         seed=43,
     ),
     _bug("a partition without a leader holds up the others", Patch(group_membership, "ask_for_offsets", _wait_for_all)),
-    _bug("a reset moves on from where the user was", wrapped(Position, "go_to", _move_all_cursors)),
+    Mutant(
+        "a reset moves on from where the user was",
+        (wrapped(Position, "go_to", _move_all_cursors),),
+        seed=1,
+        alone=run_cut_logs_seed,
+        is_slow=True,
+    ),
     _bug("a consumer does not notice that a log was cut", Patch(fetcher.Fetching, "_is_to_check", nothing), seed=4),
     _bug("requests are sent in the newest version", Patch(ConnectionCore, "choose_version", _newest), seed=2),
     _bug("a stale member epoch ends a consumer", Patch(group_membership, "_EPOCH_MOVED", frozenset()), seed=1),
