@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable, Iterator
+from itertools import repeat
 
 from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.protocol.records.batch import RecordBatch
@@ -16,7 +17,13 @@ def without_aborted(
 
     A transaction has the producer's records from its first offset to the marker that aborts it.
     """
-    coming = deque(sorted(aborted or (), key=lambda each: each.first_offset))
+    return _marked(batches, aborted) if aborted else zip(batches, repeat(False))
+
+
+def _marked(
+    batches: Iterable[RecordBatch], aborted: Iterable[FetchResponse.AbortedTransaction]
+) -> Iterator[tuple[RecordBatch, bool]]:
+    coming = deque(sorted(aborted, key=lambda each: each.first_offset))
     open_: set[int] = set()
     for batch in batches:
         while coming and coming[0].first_offset <= batch.last_offset:

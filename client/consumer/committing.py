@@ -86,6 +86,6 @@ class Committing(ConsumerParts[K, V]):
 
     def consumed(self, *, with_record_in_hand: bool = True) -> dict[Place, int]:
         """The offset of the next record to read in each partition. `with_record_in_hand` counts the current record as
-        read.
+        read, unless it has failed in `handle`.
         """
-        return self._reading.consumed(with_record_in_hand=with_record_in_hand)
+        return self._reading.consumed(with_record_in_hand=with_record_in_hand and not self._reading.has_failed)

@@ -203,7 +203,7 @@ class Consumer(
         nursery.start_soon(self._fetch_task.run, nursery)
         if self._membership is not None:
             nursery.start_soon(self._membership.run)
-        self._reading.is_open = True
+        self._reading.open()
         return self
 
     async def __aexit__(

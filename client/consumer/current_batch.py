@@ -3,6 +3,9 @@
 A record, a list, or columns count as consumed only when the user asks for the next one. If a partition must be given
 up, no more of its records are returned, and the rest of the current batch is set aside. The code that takes the
 partition away waits a limited time until the user is done with the current record.
+
+Many topics have batches of one record, and a checkpoint costs more than a record. So a user who takes records one by
+one gets a partition's next batch without a checkpoint, until a millisecond has passed since the last one.
 """
 
 from __future__ import annotations
@@ -22,6 +25,9 @@ from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
 from barnabas.client.groups.uncommitted_partitions import HandedOut
 from barnabas.client.positions import ConsumerRecord, Cursor, K, Place, Position, V
 
+_LONGEST_TURN: Final = 0.001
+"""In seconds."""
+
 
 class BatchInHand(Generic[K, V]):
     """See the module's text. Implements the `Reader` of a membership. Only one task at a time may ask for more."""
@@ -40,6 +46,8 @@ class BatchInHand(Generic[K, V]):
         self.is_open = False
         self.is_handling = False
         """Whether `handle` runs. Its record in hand is not finished, even if the consumer closes without an error."""
+        self.has_failed = False
+        """Whether the record of `handle` waits for its next attempt or its dead letter. No commit covers it then."""
         self.by_hand = False
         """Whether the user has assigned the partitions. Only then can the iteration reach an end."""
         self.subscribed = False
@@ -76,8 +84,16 @@ class BatchInHand(Generic[K, V]):
         self._failure_to_come: ClientError | None = None
         self._undecodable: tuple[Position, Cursor, int] | None = None
         """The record that `_failure_to_come` is about. It counts as unread until the user gets the error."""
+        self._now: Callable[[], float] = trio.current_time
+        self._turn_ends = -inf
+        """Until then the current batch goes on with the next one."""
         self._visits = 0
         self._waiting = False
+
+    def open(self) -> None:
+        """Return records from now on."""
+        self.is_open = True
+        self._now = trio.lowlevel.current_clock().current_time  # a blocking consumer reads it in the user's thread
 
     # -- the user ------------------------------------------------------------------------------------------------
 
@@ -93,16 +109,26 @@ class BatchInHand(Generic[K, V]):
         self._came_back()
         self._waiting = True
         try:
-            return await self._find_batch(until, in_columns)
+            found = await self._find_batch(until, in_columns)
         finally:
             self._waiting = False
+        self._turn_ends = self._now() + _LONGEST_TURN
+        return found
 
     def next_batch_at_once(self) -> bool:
         """Like `next_batch`, but needs no task of trio, and finds only a batch that has been fetched."""
         self._done()
         self._visits += 1
         self._came_back()
-        return self._find()
+        found = self._find()
+        self._turn_ends = self._now() + _LONGEST_TURN
+        return found
+
+    def _goes_on(self, count: int) -> bool:
+        if self._now() >= self._turn_ends:
+            return False
+        self._left += count
+        return True
 
     async def take_batch(self, next_batch: Callable[[], Awaitable[object]] | None = None) -> list[ConsumerRecord[K, V]]:
         """The rest of the current batch, or the next one. May be empty. `next_batch` stands in for that method."""
@@ -131,7 +157,7 @@ class BatchInHand(Generic[K, V]):
         finally:
             self._waiting = False
         records: list[ConsumerRecord[K, V]] = []
-        self._hand_out(records, most)
+        self._hand_out(records, most, over_batches=True)
         while len(records) < most and self._failure_to_come is None:
             try:
                 if not self._find():
@@ -140,7 +166,7 @@ class BatchInHand(Generic[K, V]):
                 if isinstance(error, ClientError):
                     self._failure_to_come = error
                 break
-            self._hand_out(records, most)
+            self._hand_out(records, most, over_batches=True)
         return records
 
     async def take_columns(self, most: int, until: float) -> Columns[K, V] | None:
@@ -176,9 +202,10 @@ class BatchInHand(Generic[K, V]):
         done = not self.is_open or self._leaving or fetching.is_full or (self.by_hand and fetching.finished)
         return not done and self._left + fetching.available < most
 
-    def _hand_out(self, records: list[ConsumerRecord[K, V]], most: int | None) -> None:
+    def _hand_out(self, records: list[ConsumerRecord[K, V]], most: int | None, *, over_batches: bool = False) -> None:
         """Add the rest of the current batch if there is room. Records that do not fit are kept for later."""
         assert self._position is not None
+        self._turn_ends = inf if over_batches else -inf
         position, cursor, start, before = self._position, self._cursor, self._cursor.offset, len(records)
         try:
             records.extend(self.batch if most is None else islice(self.batch, most - len(records)))
@@ -190,6 +217,8 @@ class BatchInHand(Generic[K, V]):
             if isinstance(error, UndecodableRecord):
                 cursor.offset = error.record.offset
                 self._undecodable = (position, cursor, cursor.offset)
+        finally:
+            self._turn_ends = -inf
         if len(records) == most or self._failure_to_come is not None or _waits(self.batch):
             self._put_aside = (position, cursor, self.batch, max(self._left - len(records) + before, 0))
         self.batch = iter(())
@@ -254,7 +283,7 @@ class BatchInHand(Generic[K, V]):
                 return False
         buffered = self._fetching.buffered
         has_columns = bool(in_columns) and self._find_columns(in_columns)
-        found = None if has_columns else self._fetching.next_batch()
+        found = None if has_columns else self._fetching.next_batch(self._goes_on)
         if self._fetching.buffered < buffered:
             self._fetch_more()
         if has_columns:

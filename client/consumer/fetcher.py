@@ -47,6 +47,8 @@ from barnabas.protocol.types import ZERO_UUID
 
 GONE_TOPIC_PATIENCE: Final = 30.0
 OffsetReset = Literal["earliest", "latest", "none"]
+GoesOn = Callable[[int], bool]
+"""Gets the number of records in a partition's next batch, and says whether to continue with that batch."""
 
 
 class FetchingConfig(msgspec.Struct, frozen=True):
@@ -214,17 +216,18 @@ class Fetching:
         """Whether the checksum of each batch is to be verified."""
         return self._config.check_crcs
 
-    def next_batch(self) -> tuple[Position, Iterator[ConsumerRecord]] | None:
+    def next_batch(self, goes_on: GoesOn | None = None) -> tuple[Position, Iterator[ConsumerRecord]] | None:
         """The records of the next fetched batch, and their place. None if there is none.
 
+        The iterator continues with the partition's later batches for as long as `goes_on` agrees.
         If a partition has failed, raises its error once, and again if no other partition is left to wait for.
         """
         if (found := self.next_batches()) is None:
             return None
         position, batches = found
-        batch, skipped = batches.popleft()
-        self.last_count = batch.records_count
-        return position, self._records(position, position.cursor, batch, skipped)
+        first = batches.popleft()
+        self.last_count = first[0].records_count
+        return position, self._records(position, position.cursor, first, batches, goes_on)
 
     def next_batches(self) -> tuple[Position, deque[tuple[RecordBatch, bool]]] | None:
         """Like `next_batch`, for a caller that reads a partition's batches itself, and removes those that it has read.
@@ -244,21 +247,31 @@ class Fetching:
         return None
 
     def _records(
-        self, position: Position, cursor: Cursor, batch: RecordBatch, skipped: bool
+        self,
+        position: Position,
+        cursor: Cursor,
+        first: tuple[RecordBatch, bool],
+        later: deque[tuple[RecordBatch, bool]],
+        goes_on: GoesOn | None,
     ) -> Iterator[ConsumerRecord]:
-        cursor.epoch = batch.leader_epoch
-        try:
-            if self._config.check_crcs and not batch.verify_crc():
-                raise CorruptRecords("its checksum is wrong")
-            if not skipped and not batch.is_control:
-                records = read_records(batch, cursor)
-                yield from map(with_append_time, records) if batch.log_append_time else records
-        except CorruptRecords as error:
-            place = f"{position.topic}-{position.partition}"
-            position.error = UnreadableRecords(f"{place}, batch at offset {batch.base_offset}: {error}")
-            self._drop(position)
-            raise position.error.again() from None
-        cursor.pass_to(batch.next_offset)
+        batch, skipped = first
+        while True:
+            cursor.epoch = batch.leader_epoch
+            try:
+                if self._config.check_crcs and not batch.verify_crc():
+                    raise CorruptRecords("its checksum is wrong")
+                if not skipped and not batch.is_control:
+                    records = read_records(batch, cursor)
+                    yield from map(with_append_time, records) if batch.log_append_time else records
+            except CorruptRecords as error:
+                place = f"{position.topic}-{position.partition}"
+                position.error = UnreadableRecords(f"{place}, batch at offset {batch.base_offset}: {error}")
+                self._drop(position)
+                raise position.error.again() from None
+            cursor.pass_to(batch.next_offset)
+            if goes_on is None or not later or cursor.is_at_end or not goes_on(later[0][0].records_count):
+                return
+            batch, skipped = later.popleft()
 
     def _drop(self, position: Position) -> None:
         """Drop the partition's later records, which would otherwise be returned as if there were no gap."""

@@ -47,7 +47,7 @@ class Handling:
     def __exit__(self, *error: object) -> None:
         """If a record is still in hand, it is not handled, and will be read again."""
         self._consumer._read_again()
-        self._reading.is_handling = False
+        self._reading.is_handling = self._reading.has_failed = False
 
     def original(self, record: ConsumerRecord[Any, Any]) -> ConsumerRecord:
         """The current record as it is in the log. The deserializers have changed it, and the handler may."""
@@ -63,6 +63,7 @@ class Handling:
 
     async def failed(self, original: ConsumerRecord, error: Exception) -> bool:
         """The handler raised this error. Returns whether to call it again. Otherwise go on with the next record."""
+        self._reading.has_failed = True
         if self._attempts.is_fatal(error):
             raise error
         pause = self._attempts.failed((original.topic, original.partition), original.offset, error)
@@ -70,13 +71,15 @@ class Handling:
             await self._write(original, error, "TASK_PUT", self._handler)
             return False
         _log.info("%s; trying again in %g s", _failure_text(original, error), pause)
-        if await self._reading.wait_with_record(pause):
-            return True
-        self._consumer._read_again()
-        return False
+        is_kept = await self._reading.wait_with_record(pause)
+        if not is_kept:
+            self._consumer._read_again()
+        self._reading.has_failed = False
+        return is_kept
 
     async def undecodable(self, error: UndecodableRecord) -> None:
         """The same bytes would fail again, so there is only one attempt."""
+        self._reading.has_failed = True
         original, cause = error.record, error.__cause__ or error
         self._check_source(original)
         if self._attempts.is_fatal(error) or self._attempts.is_fatal(cause):
@@ -99,6 +102,7 @@ class Handling:
             attempts=self._attempts.count(place, original.offset),
         )
         await write_dead_letter(self._consumer.cluster, self._topic, original, headers)
+        self._reading.has_failed = False
         self._attempts.forget(place)
         _log.warning("%s; it is now in %s", _failure_text(original, error), self._topic)
 

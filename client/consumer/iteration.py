@@ -14,9 +14,6 @@ from barnabas.client.consumer.parts import ConsumerParts
 from barnabas.client.positions import ConsumerRecord, K, V
 from barnabas.client.settings import check_at_least
 
-if TYPE_CHECKING:
-    pass
-
 MAX_RECORDS: Final = 500
 
 
@@ -33,7 +30,7 @@ class Iteration(ConsumerParts[K, V]):
             raise TypeError("this Consumer needs `async for` under trio: for plain code, use barnabas.client.blocking")
 
     async def __anext__(self) -> ConsumerRecord[K, V]:
-        """The next record. This is a checkpoint only when a new batch is needed."""
+        """The next record. This is a checkpoint only when a new batch is needed, and not for each small one."""
         while True:
             record = next(self._reading.batch, None)
             if record is not None:

@@ -16,7 +16,7 @@ def read_records(batch: RecordBatch, position: Cursor) -> Iterator[ConsumerRecor
     topic, partition, first = position.topic, position.partition, position.offset
     end = position.end
     for columns in batch.columns():
-        for offset, timestamp, key, value, headers in zip(*columns, strict=True):
+        for offset, timestamp, key, value, headers in zip(*columns):  # noqa: B905 - a keyword doubles the cost
             if offset < first:
                 continue
             if end is not None and offset >= end:

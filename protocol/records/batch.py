@@ -103,6 +103,7 @@ _COMPRESSIONS = tuple(Compression)
 _SEQUENCES = 1 << 31
 _PORTION_RECORDS = 1024
 """The most records that are decoded at once. A megabyte of tiny records would make twenty megabytes of objects."""
+_NOT_AS_STORED = COMPRESSION_MASK | TIMESTAMP_TYPE_FLAG
 _Portion = TypeVar("_Portion", "Columns", "FrozenColumns", "Outline")
 
 
@@ -268,7 +269,7 @@ class RecordBatch:
 
     def verify_crc(self) -> bool:
         """Whether the CRC matches the bytes."""
-        return checksum(self.view) == self.crc
+        return crc32c(self.view[ATTRIBUTES_OFFSET:]) == self.crc
 
     def assign(self, base_offset: int, leader_epoch: int) -> None:
         """Set the base offset and leader epoch, in this object and in its buffer, which must be writable."""
@@ -305,6 +306,15 @@ class RecordBatch:
         They are decompressed at once, to at most `max_bytes`. A damaged record raises CorruptRecords, after the records
         before it.
         """
+        count = self.records_count
+        if 0 < count <= _PORTION_RECORDS and not self.attributes & _NOT_AS_STORED:  # many batches have only one record
+            try:
+                end, portion = loops.decode(self.view, BATCH_OVERHEAD, count, self.base_offset, self.base_timestamp)
+            except ValueError:
+                pass  # `_portions` names the fault
+            else:
+                if end == self.size and len(portion[0]) == count:
+                    return iter((portion,))
         return self._portions(loops.decode, self.payload(max_bytes) if self._has_payload() else b"")
 
     def frozen_columns(self, max_bytes: int = DEFAULT_MAX_DECOMPRESSED) -> Iterator[FrozenColumns]:

@@ -164,6 +164,7 @@ ARGUMENTS = {
     "ProducerFenced": (ErrorCode.PRODUCER_FENCED, "till"),
     "NoBrokersAvailable": ([("a:1", "refused")],),
     "SchemaRegistryError": (40401, "no such subject", 404),
+    "AcknowledgementFailed": ({("t", 0): [3]}, 1, ClientError("why")),
     "LogTruncated": ("t", 0, 9, 5),
     "UndecodableRecord": (ConsumerRecord("t", 0, 2, 1000, None, b"bad", []), ValueError("no number")),
 }
@@ -176,4 +177,4 @@ EXPORTED = [getattr(barnabas.client, name) for name in barnabas.client.__all__]
 def test_an_error_can_leave_a_worker_process(kind):
     error = kind(*ARGUMENTS.get(kind.__name__, ("why",)))
     copy = pickle.loads(pickle.dumps(error))
-    assert (type(copy), str(copy), vars(copy)) == (kind, str(error), vars(error))
+    assert (type(copy), str(copy), repr(vars(copy))) == (kind, str(error), repr(vars(error)))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 import trio
-from trio.testing import MockClock
+from trio.testing import MockClock, assert_checkpoints, assert_no_checkpoints
 
 from barnabas.client import Consumer, UndecodableRecord
 from barnabas.client.cluster import Cluster
@@ -143,3 +143,22 @@ async def test_an_undecodable_record_at_the_start_of_a_batch_does_not_hide_the_r
             await consumer.read(3)
         assert consumer.consumed(with_record_in_hand=False) == {("t", 0): 3}
         assert [record.offset for record in await consumer.read(3)] == [4, 5]
+
+
+async def test_small_batches_share_a_checkpoint_unless_the_user_is_slow(
+    brokers: FakeCluster, autojump_clock: MockClock
+) -> None:
+    fill(brokers.topics["t"][0], 0, 12, batch=1)
+    await brokers.start()
+    async with Cluster(brokers.bootstrap, network=brokers.network) as cluster, Consumer(cluster) as consumer:
+        await consumer.assign({("t", 0): 0}, stop_at_end=True)
+        await anext(consumer)
+        with assert_no_checkpoints():
+            assert [(await anext(consumer)).offset for _ in range(3)] == [1, 2, 3]
+        assert consumer.consumed(with_record_in_hand=False) == {("t", 0): 3}
+        autojump_clock.jump(0.01)
+        with assert_checkpoints():
+            assert (await anext(consumer)).offset == 4
+        assert [record.offset for record in await consumer.read(3)] == [5, 6, 7]
+        assert consumer.consumed(with_record_in_hand=False) == {("t", 0): 5}
+        assert [[each.offset for each in batch] async for batch in consumer.batches()] == [[8], [9], [10], [11]]
