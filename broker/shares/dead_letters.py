@@ -187,9 +187,12 @@ def _next_part(share: SharePartition, spans: list[Span], offset: int) -> tuple[l
 
 
 def _raise_for(error_code: int, message: str | None) -> None:
-    if error_code:
-        error = WireError(ErrorCode.of(error_code), message)
-        raise error if error.code.retriable or error.code in _MAY_PASS else _NotAllowed(str(error))
+    """The error gets no name here. It would refer to itself through its traceback, and keep segments open."""
+    code = ErrorCode.of(error_code)
+    if code.retriable or code in _MAY_PASS:
+        raise WireError(code, message)
+    if code:
+        raise _NotAllowed(str(WireError(code, message)))
 
 
 def _is_true(text: str | None) -> bool:

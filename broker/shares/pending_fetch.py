@@ -107,7 +107,7 @@ class PendingShareFetch:
                 self._check_topic(key[0])
                 share = shares.serving(session, key, wanted)
             except WireError as error:
-                errors[key] = error
+                errors[key] = error.with_traceback(None)
                 is_last |= wanted.told != error.code
                 continue
             waiting[share] = wanted.turn
@@ -145,7 +145,7 @@ class PendingShareFetch:
             try:
                 slices = share.take(claim, room, is_first=not taken)
             except WireError as error:
-                errors[key] = error
+                errors[key] = error.with_traceback(None)
                 continue
             except StorageError as error:
                 self._shares.replicas.storage_failed(error)

@@ -418,7 +418,7 @@ class SharePartition:
         """Drop all locks, and everything that is not durable yet."""
         if self.error is not None:
             return
-        self.error = error
+        self.error = error.with_traceback(None)  # its frames would keep segments open
         self.partition.readers.unwatch(self)
         if self._timer is not None:
             self._timer.cancel()
