@@ -1,7 +1,7 @@
 """Turns a trio client into one for asyncio: `class Admin(AsyncioClient, TrioAdmin)` is all that it takes.
 
 Each async method that the class inherits then runs as a task of trio, while the caller waits. Plain methods need
-nothing, because both loops share the thread. A task costs too much for each record, so a class can keep a method in the
+only the loop's thread, which trio shares. A task costs too much for each record, so a class can keep a method in the
 caller's task: it names it in `in_callers_task`, or defines it anew. Such a method must not wait for anything of trio
 itself, but it may await other methods.
 """
@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import threading
 from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Mapping
 from functools import partial, wraps
 from inspect import getattr_static, iscoroutinefunction
@@ -25,6 +26,12 @@ from barnabas.client.guest.waiting import Latch, in_trio
 
 Method = Callable[..., Awaitable[Any]]
 
+_STEERING: Final = frozenset(
+    {"seek", "pause", "resume", "subscribe", "unsubscribe", "enforce_rebalance", "rejoin"}
+    | {"acknowledge", "release", "reject", "stop"}
+)
+"""Plain methods that wake tasks of trio. From another thread, such a task would be left asleep for good."""
+
 
 class _Block:
     """The trio client's `async with` block. It has a task of its own, so any task of asyncio may end it."""
@@ -32,6 +39,7 @@ class _Block:
     def __init__(self, enter: Method, leave: Method) -> None:
         self.loop: Final = asyncio.get_running_loop()
         self.pid: Final = os.getpid()
+        self.thread: Final = threading.get_ident()
         self._enter: Final = enter
         self._leave: Final = leave
         self._call: Final = Call(self._hold)
@@ -122,6 +130,8 @@ class AsyncioClient:
             is_own = name in vars(cls) or name in vars(AsyncioClient)
             if iscoroutinefunction(method) and not is_own and name not in in_callers_task:
                 setattr(cls, name, _crossing(method, cls._take_back.get(name)))
+            elif name in _STEERING:
+                setattr(cls, name, _in_loops_thread(method))
 
     async def __aenter__(self) -> Self:
         if in_trio():
@@ -178,6 +188,19 @@ class AsyncioClient:
         def __enter__(self) -> NoReturn:
             name = type(self).__name__
             raise TypeError(f"this {name} needs `async with`: for plain code, use barnabas.client.blocking")
+
+
+def _in_loops_thread(method: Callable[..., Any]) -> Callable[..., Any]:
+    @wraps(method)
+    def steer(self: AsyncioClient, /, *arguments: Any, **named: Any) -> Any:
+        if (block := self._block) is not None and block.thread != threading.get_ident():
+            raise ConfigurationError(
+                f"{method.__name__}() was called outside the thread of the client's event loop: "
+                "call it from an async function, or through loop.call_soon_threadsafe"
+            )
+        return method(self, *arguments, **named)
+
+    return steer
 
 
 def _crossing(method: Method, take_back: Method | None) -> Method:

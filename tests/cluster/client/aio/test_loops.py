@@ -64,6 +64,29 @@ def test_loops_in_several_threads(bootstrap, waiting):
         assert list(threads.map(asyncio.run, [round_trip(bootstrap) for _ in range(3)])) == [b"there and back"] * 3
 
 
+def test_another_thread_cannot_steer_a_consumer_and_does_it_no_harm(bootstrap):
+    async def main():
+        topic = unique("t")
+        consumer = Consumer(bootstrap, group=topic, topics=topic, auto_offset_reset="earliest")
+        async with Producer(bootstrap) as producer, consumer, asyncio.timeout(PATIENCE):
+            await producer.send(topic, b"first", partition=0)
+            await anext(consumer)
+            for method, *arguments in (
+                (consumer.seek, topic, 0, 0),
+                (consumer.pause, (topic, 0)),
+                (consumer.resume, (topic, 0)),
+                (consumer.subscribe, "other"),
+                (consumer.unsubscribe,),
+                (consumer.enforce_rebalance,),
+            ):
+                with pytest.raises(ConfigurationError, match=f"{method.__name__}.. was called outside the thread"):
+                    await asyncio.to_thread(method, *arguments)
+            await producer.send(topic, b"second", partition=0)
+            assert (await anext(consumer)).value == b"second"
+
+    asyncio.run(main())
+
+
 def test_two_loops_take_turns_in_a_thread_and_each_step_has_its_own_task(bootstrap, waiting):
     """As with pytest-asyncio, if a fixture outlives the tests' loops."""
     producer = Producer(bootstrap)
