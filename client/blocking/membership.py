@@ -10,6 +10,7 @@ from barnabas.client.blocking.callbacks import in_threads
 from barnabas.client.blocking.client_thread import BlockingClient
 from barnabas.client.groups.membership import GroupMembership as AsyncMembership
 from barnabas.client.groups.membership_types import GroupAssignment
+from barnabas.client.statistics import Statistics
 
 if TYPE_CHECKING:
     from barnabas.client.blocking.settings import MembershipSettings
@@ -38,3 +39,7 @@ class GroupMembership(BlockingClient[AsyncMembership]):
     def rejoin(self, reason: str = "the member asked to join again") -> None:
         """Join again, and return at once. The brokers log the reason."""
         self._thread.look(lambda membership: membership.rejoin(reason))
+
+    def statistics(self) -> Statistics:
+        """The figures of the connections to each broker. No broker is asked."""
+        return self._thread.look(AsyncMembership.statistics)

@@ -25,6 +25,7 @@ from barnabas.client.groups.requests import Requests
 from barnabas.client.groups.user_code import as_bytes, by_member, nonsense, run_user_code
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.settings import settings_of
+from barnabas.client.statistics import Statistics
 from barnabas.client.wrong_loop import TrioClient, check_trio
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest
 
@@ -184,6 +185,10 @@ class GroupMembership(TrioClient):
         self._check_open()
         self._member.rejoin(reason)
         self._wake()
+
+    def statistics(self) -> Statistics:
+        """The figures of the connections to each broker. No broker is asked."""
+        return self._cluster.statistics()
 
     def _check_open(self) -> None:
         if self._failure is not None:

@@ -204,6 +204,7 @@ async def check_workers_agree_on_a_protocol(bootstrap):
     async with worker(bootstrap, group, {"sessioned": b"A", "default": b"a"}) as first:
         alone = await first.next_assignment()
         assert (alone.protocol, alone.data, alone.is_leader) == ("sessioned", b"A", True)
+        assert sum(broker.requests for broker in first.statistics().brokers.values()) >= 2
         with pytest.raises(TimedOut):
             await first.next_assignment(0)
         async with worker(bootstrap, group, lambda: offers) as second:
