@@ -31,6 +31,7 @@ from barnabas.protocol.message import Struct
 from barnabas.protocol.messages import request_class
 from barnabas.protocol.messages.describe_groups import DescribeGroupsRequest
 from barnabas.protocol.messages.describe_transactions import DescribeTransactionsRequest
+from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest
 from barnabas.server.authorization.coverage import resource_fields
@@ -51,6 +52,7 @@ USERS: Final = {
 _SETTINGS: Final = {
     "offsets.topic.num.partitions": 1,
     "offsets.topic.replication.factor": 1,
+    "share.coordinator.state.topic.num.partitions": 1,
     "transaction.state.log.num.partitions": 1,
     "transaction.state.log.replication.factor": 1,
     "transaction.state.log.min.isr": 1,
@@ -162,6 +164,9 @@ class _Twin:
             for name, offset in (("open", 1), (hidden, size))
         ]
         await self._ask(self._raw_ops, "broker", OffsetCommitRequest(group_id="open", topics=offsets), 8)
+        # As with the other coordinators' topics, the first request of any user would create this one.
+        share_key = FindCoordinatorRequest(key_type=2, coordinator_keys=["any:AAAAAAAAAAAAAAAAAAAAAQ:0"])
+        await self._ask(self._raw_ops, "broker", share_key, 6)
         await self._settle()
         ids = image_of(self._broker).topics.ids
         self._ids = {ids["open"]: "open", ids[hidden]: "hidden", b"?" * 16: "unknown"}
