@@ -51,12 +51,17 @@ def consumer_config(settings: Settings) -> ConsumerConfig:
 
 
 def share_config(settings: Settings) -> ShareConfig:
-    """The configuration of share groups (KIP-932). Raises `SettingsError` if it cannot work."""
-    name = "group.share.assignors"
-    if settings.list(name) not in ([SHARE_ASSIGNOR], ["org.apache.kafka.coordinator.group.assignor.SimpleAssignor"]):
-        raise SettingsError([f"{settings.place(name)}: {name} must be {SHARE_ASSIGNOR}, which is the only one"])
+    """The configuration of share groups (KIP-932).
+
+    A broker with an unknown assignor starts, as it did before it had share groups. It refuses their members.
+    """
+    known = ([SHARE_ASSIGNOR], ["org.apache.kafka.coordinator.group.assignor.SimpleAssignor"])
     lookup = ShareSettings(settings.int, settings.int("node.id"))
-    return ShareConfig(max_size=settings.int("group.share.max.size"), settings_of=lookup.of_group)
+    return ShareConfig(
+        max_size=settings.int("group.share.max.size"),
+        has_assignor=settings.list("group.share.assignors") in known,
+        settings_of=lookup.of_group,
+    )
 
 
 def streams_config(settings: Settings) -> StreamsConfig:

@@ -16,6 +16,7 @@ import msgspec
 import trio
 
 from barnabas.broker.groups.partition_ends import ends_of
+from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.share_state.values import NO_COUNT, NO_START_OFFSET, ShareKey, StateSummary
@@ -150,6 +151,8 @@ class ShareOffsets:
             for key in dict.fromkeys(keys)
             if key.topic_id in topics and 0 <= key.partition < len(topics[key.topic_id])
         ]
+        if image.topics.by_name(SHARE_STATE_TOPIC) is None:  # a call would create it, for a user who may only look
+            return dict.fromkeys(existing, Progress())
         summaries: dict[ShareKey, StateSummary | WireError] = await _gathered(existing, self._states.summarize)
         named = {key: (topics[key.topic_id].name, key.partition) for key in existing if _has_lag(summaries[key])}
         ends = await ends_of(named.values(), image, self._peers)
@@ -178,7 +181,7 @@ def _progress(summary: StateSummary | WireError, end: int | WireError | None) ->
         return Progress() if summary.code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION else Progress(error=summary)
     if not isinstance(end, int):
         return Progress(summary.start_offset, summary.leader_epoch, error=end)
-    lag = end - summary.start_offset - summary.delivery_complete_count
+    lag = end - max(summary.start_offset, 0) - summary.delivery_complete_count
     return Progress(summary.start_offset, summary.leader_epoch, max(lag, 0))  # a start may be set beyond the end
 
 

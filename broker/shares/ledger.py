@@ -33,6 +33,10 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.share_state.values import StateBatch
 
 _FIRST: Final = attrgetter("first")
+_MOST_IN_WRITE: Final = 5000
+"""A write becomes one record of the state topic, with 20 bytes for each span."""
+_MOST_COMPLETE: Final = 2**31 - 1
+"""The stored count has 32 bits. A gap in a compacted log can have more offsets."""
 _IN_TRANSITION: Final = "The record state is invalid. The acknowledgement of delivery could not be completed."
 
 
@@ -54,6 +58,8 @@ class Write(msgspec.Struct, frozen=True):
     """The number of complete records after `start`. The group's lag leaves them out."""
     batches: list[StateBatch]
     spans: list[Span]
+    is_partial: bool = False
+    """Whether some decisions did not fit, and wait for the next write."""
 
     @property
     def has_dead_letters(self) -> bool:
@@ -333,11 +339,12 @@ class Ledger:
         return bool(self._decided)
 
     def next_write(self) -> Write:
-        """All decisions since the last call. The previous write must have been replayed or rolled back."""
-        spans, self._decided = sorted(self._decided, key=_FIRST), []
-        start = self.start
+        """The decisions so far, as many as fit. The previous write must have been replayed or rolled back."""
+        decided = sorted(self._decided, key=_FIRST)
+        spans, self._decided = decided[:_MOST_IN_WRITE], decided[_MOST_IN_WRITE:]
+        start, first_left = self.start, self._decided[0] if self._decided else None
         for span in self.spans:
-            if span.state not in COMPLETE and span.target not in COMPLETE:
+            if span is first_left or (span.state not in COMPLETE and span.target not in COMPLETE):
                 break
             start = span.end
         complete = self._complete - (start - self.start)
@@ -352,7 +359,7 @@ class Ledger:
                 ):
                     first = batches.pop().first_offset
                 batches.append(StateBatch(first, span.end - 1, span.target, span.deliveries))
-        return Write(start, complete, batches, spans)
+        return Write(start, min(complete, _MOST_COMPLETE), batches, spans, is_partial=first_left is not None)
 
     def replay(self, write: Write) -> None:
         """The write is durable."""

@@ -9,7 +9,7 @@ keeps its locks.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias
 
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 OPEN: Final = 0
 CLOSE: Final = -1
 _LAST_EPOCH: Final = 2**31 - 1
+_MOST_UNKNOWN: Final = 1000
+"""A session may name partitions that do not exist, because this broker may not have heard of them yet."""
 
 PartitionKey: TypeAlias = tuple[bytes, int]
 
@@ -73,6 +75,12 @@ class Session:
                 self.partitions[key] = Wanted()
         for key in forgotten:
             self.partitions.pop(key, None)
+
+    def is_too_large(self, exists: Callable[[bytes, int], object]) -> bool:
+        """Whether the session names too many partitions that do not exist. The cluster bounds the others."""
+        if len(self.partitions) <= _MOST_UNKNOWN:
+            return False
+        return sum(not exists(*key) for key in self.partitions) > _MOST_UNKNOWN
 
     def served(self, key: PartitionKey) -> None:
         """Let the other partitions go first next time."""

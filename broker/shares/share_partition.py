@@ -5,7 +5,8 @@ one call to the share coordinator under way at a time. Decisions that are made m
 
 Nobody tells a leader that a group's offsets were altered or deleted. Both need an empty group, so each member that
 arrives waits for a check of the stored state. If the state was replaced, the share partition closes, and the member's
-fetch makes a new one.
+fetch makes a new one. A write after a pause also waits for a check. Its member may have stood still while the group was
+deleted and made anew, and the new group's state epoch can be too low to fence the write.
 """
 
 from __future__ import annotations
@@ -32,6 +33,8 @@ if TYPE_CHECKING:
     from barnabas.server.timers import Timer, TimerSource
 
 _RETRY_SECONDS: Final = 0.1
+_PAUSE_SECONDS: Final = 5.0
+"""Less than the time for which a silent member stays in its group."""
 _FENCED: Final = (ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.FENCED_STATE_EPOCH)
 
 Then = Callable[[WireError | None], None]
@@ -91,6 +94,7 @@ class SharePartition:
         self._leader_epoch = partition.leader_epoch
         self._state_epoch = 0
         self._stored_start = NO_START_OFFSET
+        self._answered_at = self._clock()
         self._read_committed = False
         self._after_write: list[Then] = []
         self._is_calling = False
@@ -287,7 +291,8 @@ class SharePartition:
         ledger = self.ledger
         if self._is_calling or self.error is not None:
             return
-        if self._wants_check and self.members:
+        has_paused = ledger is not None and ledger.has_decisions and self._clock() > self._answered_at + _PAUSE_SECONDS
+        if has_paused or (self._wants_check and self.members):
             self._is_calling, self._wants_check = True, False
             self._checks_begun += 1
             self._host.states.read(self.key, self._leader_epoch, self._checked)
@@ -353,7 +358,7 @@ class SharePartition:
         for waiter, turn in self.waiters.items():
             if turn > self.checks_done:
                 waiter.look_soon()
-        self.checks_done = self._checks_begun
+        self.checks_done, self._answered_at = self._checks_begun, self._clock()
         if ledger.has_decisions:
             self._write(ledger)
         self.wake()
@@ -368,19 +373,24 @@ class SharePartition:
     def _written(self, ledger: Ledger, write: Write, waiting: list[Then], error: WireError | None) -> None:
         self._is_calling = False
         if error is None:
-            self._stored_start = write.start
+            self._stored_start, self._answered_at = write.start, self._clock()
             ledger.replay(write)
             if self.is_open():
+                if write.is_partial:
+                    self._after_write, waiting = waiting + self._after_write, []
                 if write.has_dead_letters:
                     self._host.send_dead_letters(self)
                 self._serve()
                 if ledger.has_decisions or self._wants_check or not self.members:
                     self.wake()
+            elif write.is_partial:
+                error = WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         else:
             ledger.roll_back(write)
             self._failed(error)
+            error = _for_members(error)
         for then in waiting:
-            then(None if error is None else _for_members(error))
+            then(error)
 
     def _failed(self, error: WireError) -> None:
         if error.code != ErrorCode.COORDINATOR_NOT_AVAILABLE:

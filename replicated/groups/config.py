@@ -22,6 +22,8 @@ class ShareConfig(msgspec.Struct, frozen=True, kw_only=True):
     """`max_size` is a number of members. `settings_of` returns the settings of the group with an id."""
 
     max_size: int = 200
+    has_assignor: bool = True
+    """False if `group.share.assignors` names one that Barnabas does not have."""
     settings_of: Callable[[ConfigsImage, str], ShareGroupSettings] = lambda configs, group_id: ShareGroupSettings()
 
 

@@ -35,10 +35,13 @@ from barnabas.replicated.share_state.batches import combine
 from barnabas.replicated.share_state.calls import Call, Delete, Initialize, Read, Summarize, Write
 from barnabas.replicated.share_state.stored import Stored, snapshot, tombstone, update
 from barnabas.replicated.share_state.values import (
+    ARCHIVED,
+    AVAILABLE,
     NO_COUNT,
     NO_START_OFFSET,
     ShareKey,
     ShareState,
+    StateBatch,
     StateSummary,
     StateWrite,
 )
@@ -286,6 +289,14 @@ def _check_numbers(call: Call) -> None:
         raise _negative("state epoch")
     if isinstance(numbers, StateWrite) and any(each.first_offset > each.last_offset for each in numbers.batches):
         raise WireError(ErrorCode.INVALID_REQUEST, "A state batch cannot end before its first offset.")
+    if isinstance(numbers, StateWrite) and not all(map(_is_usable, numbers.batches)):
+        raise WireError(ErrorCode.INVALID_REQUEST, "A state batch has an impossible state, delivery count or offset.")
+
+
+def _is_usable(batch: StateBatch) -> bool:
+    """A leader must know the state, and be able to store the next delivery count and the next offset."""
+    is_known = AVAILABLE <= batch.delivery_state <= ARCHIVED
+    return is_known and 0 <= batch.delivery_count < 2**15 - 1 and batch.last_offset < 2**63 - 1
 
 
 def _negative(what: str) -> WireError:

@@ -91,6 +91,9 @@ class ShareFetchHandler:
         else:
             session = shares.open_session(member)
             session.update(batches, ())
+        if session.is_too_large(shares.image().topics.partition):
+            shares.close_session(session)
+            raise WireError(ErrorCode.SHARE_SESSION_LIMIT_REACHED)
         return session
 
     def _refuse(self, request: Request[ShareFetchRequest], code: ErrorCode) -> None:

@@ -73,6 +73,9 @@ class ShareGroups:
         if request.member_epoch == LEAVE_EPOCH:
             self._heartbeats.remove(group, group.member(request.member_id), draft)
             return ShareGroupHeartbeatResponse(member_id=request.member_id, member_epoch=LEAVE_EPOCH), False
+        if not self._config.has_assignor:
+            message = f"The broker's group.share.assignors must be {SHARE_ASSIGNOR}, which is the only one."
+            raise WireError(ErrorCode.UNSUPPORTED_ASSIGNOR, message)
         response, lacks_state = self._heartbeats.beat(group, request, caller, draft)
         self._heard_of(group.id, request.member_id, draft.now)
         return response, lacks_state or (bool(group.stored.initialized) and group.check_at <= draft.now)

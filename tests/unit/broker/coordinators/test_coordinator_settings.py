@@ -23,8 +23,8 @@ def test_the_settings_of_share_groups() -> None:
     values = {"node.id": 1, "group.share.max.size": 7, "group.share.session.timeout.ms": 50_000}
     config = group_config(Settings.of(values)).share
     assert (config.max_size, config.settings_of(ConfigsImage(), "g").session_timeout_ms) == (7, 50_000)
-    with pytest.raises(SettingsError, match=r"group\.share\.assignors must be simple"):
-        group_config(Settings.of({**values, "group.share.assignors": "org.example.Mine"}))
+    assert config.has_assignor
+    assert not group_config(Settings.of({**values, "group.share.assignors": "org.example.Mine"})).share.has_assignor
 
 
 @pytest.mark.parametrize(

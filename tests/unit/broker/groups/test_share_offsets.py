@@ -5,6 +5,8 @@ import trio
 from trio.testing import wait_all_tasks_blocked
 
 from barnabas.broker.groups.share_offsets import Progress, ShareOffsets
+from barnabas.metadata.records import TopicRecord
+from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.list_offsets import ListOffsetsResponse
 from barnabas.replicated.share_state.values import ShareKey, StateSummary
@@ -19,6 +21,7 @@ class World:
 
     def __init__(self, nursery):
         self.h = ShareHarness(t=2)
+        self.h.change(TopicRecord(name=SHARE_STATE_TOPIC, topic_id=b"s" * 16))
         self.coordinators = FakeCoordinators(self.h)
         self.offsets = ShareOffsets(self.coordinators, self, lambda: self.h.image, self, nursery.start_soon)
         self.keys = [ShareKey("g", self.h.id_of("t"), index) for index in range(2)]
