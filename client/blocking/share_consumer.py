@@ -14,7 +14,8 @@ from barnabas.client.arguments.rules import check_has_ended, plain_function
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
 from barnabas.client.errors import UnreadableRecords
 from barnabas.client.positions import ConsumerRecord, Place
-from barnabas.client.queues.leases import ACCEPT, RELEASE, ShareRecord
+from barnabas.client.queues.backoff import BACKOFF, MAX_BACKOFF, Backoff
+from barnabas.client.queues.leases import ACCEPT, ShareRecord
 from barnabas.client.queues.share_consumer import (
     MAX_RECORDS,
     RULES,
@@ -68,13 +69,22 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
         """Up to `max_records` records as soon as there are any. Call `acknowledge`, `release` or `reject` for each."""
         return _take(self._thread, lambda client: client.read(max_records, max_wait))
 
-    def run(self, handler: Handler[ReadK, ReadV], *, concurrency: int = 1) -> None:
+    def run(
+        self,
+        handler: Handler[ReadK, ReadV],
+        *,
+        concurrency: int = 1,
+        backoff: float = BACKOFF,
+        max_backoff: float = MAX_BACKOFF,
+    ) -> None:
         """Call a plain function for each record, in `concurrency` threads, until `stop`.
 
         A handler that returns acknowledges its record. If the handler or a deserializer raises an exception, it is
-        logged and the record is released. Ctrl-C waits for the running handlers, and a second Ctrl-C does not.
+        logged and the record is released, after the pause that `barnabas.client.ShareConsumer.run` describes. Ctrl-C
+        waits for the running handlers, and a second Ctrl-C does not.
         """
         RULES["handler"](plain_function(handler, "handler"), "handler")
+        pauses = RULES["backoff"](backoff, "backoff"), RULES["max_backoff"](max_backoff, "max_backoff")
         errors: list[BaseException] = []
         ended = [threading.Event() for _ in range(RULES["concurrency"](concurrency, "concurrency"))]
         client = self._thread.client
@@ -82,7 +92,7 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
 
         def work(has_ended: threading.Event) -> None:
             try:
-                self._work(handler)
+                self._work(handler, Backoff(*pauses))
             except BaseException as error:  # noqa: BLE001 - raised in the thread that waits for it
                 errors.append(error)
                 stop()
@@ -106,7 +116,7 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
         if errors:
             raise errors[0]
 
-    def _work(self, handler: Handler[ReadK, ReadV]) -> None:
+    def _work(self, handler: Handler[ReadK, ReadV], backoff: Backoff) -> None:
         spans = self._thread.client._spans
         while True:
             try:
@@ -116,9 +126,10 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
                             result = handler(record)
                     except Exception:  # noqa: BLE001 - logged, and the group delivers the record again
                         log_failure(record)
-                        _settle(self._thread, [record], RELEASE)
+                        _release_later(self._thread, record, backoff)
                     else:
                         check_has_ended(result, "handler")
+                        backoff.failures = 0
                 return
             except UnreadableRecords as error:
                 log_unreadable(error)
@@ -176,6 +187,10 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
 def _settle(thread: ClientThread[_Client], records: _Records, kind: int) -> None:
     with thread.turn:
         thread.client._taking.settle(records, kind)
+
+
+def _release_later(thread: ClientThread[_Client], record: ShareRecord[Any, Any], backoff: Backoff) -> None:
+    thread.call(lambda client: client._taking.release_later(record, backoff))
 
 
 def _take(thread: ClientThread[_Client], ask: Callable[[_Client], Awaitable[_Records]]) -> _Records:

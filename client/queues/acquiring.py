@@ -183,8 +183,14 @@ class Acquiring:
         if not session.can_renew:
             self._cannot_renew("that needs Apache Kafka 4.2")
         for lease in session.leases:
-            if not session.can_renew or now >= lease.taken_at + self._config.max_processing_time:
+            if not session.can_renew:
                 lease.renew_at = inf
+            elif lease.open and lease.renew_at != inf and now >= lease.taken_at + self._config.max_processing_time:
+                lease.renew_at = inf
+                self.warnings.append(
+                    f"{_name(lease.place)}, offset {min(lease.open)} has had no outcome for max_processing_time="
+                    f"{self._config.max_processing_time:g} s, so its lock will run out"
+                )
         due = [lease for lease in session.leases if lease.renew_at <= now + self._lock_duration / 6]
         return session.renew(due, now) if due else None
 

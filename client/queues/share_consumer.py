@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import re
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import AbstractContextManager, AsyncExitStack, nullcontext
 from functools import partial, wraps
@@ -23,6 +24,7 @@ from barnabas.client.deserializer import AnyDeserializer, Deserializer
 from barnabas.client.errors import ClientClosed, ConfigurationError, UnreadableRecords
 from barnabas.client.positions import ConsumerRecord, K, Place, V
 from barnabas.client.queues.acquiring import Acquiring, AcquiringConfig
+from barnabas.client.queues.backoff import BACKOFF, MAX_BACKOFF, Backoff
 from barnabas.client.queues.leases import ACCEPT, REJECT, RELEASE, ShareRecord
 from barnabas.client.queues.member import ShareMember
 from barnabas.client.queues.taking import NOT_OPEN, BatchLoop, RecordLoop, Taking
@@ -46,9 +48,14 @@ _OF_THE_GROUP: Final = frozenset({"auto_offset_reset", "isolation_level"})
 
 
 def _topic_names(value: Any, name: str) -> Any:
-    names = nouns.subscription(value, name)
-    if not isinstance(names, list) or not names:
-        raise wrong(value, name, "a topic's name or a list of names (share groups have no patterns)")
+    wanted = "a topic's name or a list of names (share groups have no patterns)"
+    if isinstance(value, re.Pattern) or not (names := nouns.texts(value, name)):
+        raise wrong(value, name, wanted)
+    for each in names:
+        try:
+            nouns.subscription(each, name)
+        except ConfigurationError:
+            raise wrong(each, name, wanted) from None
     return names
 
 
@@ -59,6 +66,8 @@ RULES: Final[dict[str, Rule]] = {
     "fetch_max_bytes": whole(1),
     "max_processing_time": positive_seconds,
     "concurrency": whole(1),
+    "backoff": interval,
+    "max_backoff": interval,
     "handler": handler_rule,
     "record": anything,
     "records": anything,
@@ -213,29 +222,39 @@ class ShareConsumer(TrioClient, Generic[K, V]):
     async def _take(self, most: int, wait: float) -> list[ShareRecord[K, V]]:
         return await self._taking.take(most, wait)
 
-    async def run(self, handler: Handler[K, V], *, concurrency: int = 1) -> None:
+    async def run(
+        self,
+        handler: Handler[K, V],
+        *,
+        concurrency: int = 1,
+        backoff: float = BACKOFF,
+        max_backoff: float = MAX_BACKOFF,
+    ) -> None:
         """Call an async function for each record, up to `concurrency` at a time, until `stop` or a cancellation.
 
         A handler that returns acknowledges its record. If the handler or a deserializer raises an exception, it is
-        logged and the record is released.
+        logged and the record is released. A worker whose handler has failed first pauses for `backoff` seconds. The
+        pause doubles with each further failure of the worker or the record, up to `max_backoff`.
         """
         try:
             async with trio.open_nursery() as nursery:
                 for _ in range(concurrency):
-                    nursery.start_soon(self._work, handler)
+                    nursery.start_soon(self._work, handler, Backoff(backoff, max_backoff))
         except ExceptionGroup as group:  # all workers fail for the same reason
             raise group.exceptions[0] from group.exceptions[0].__cause__
 
-    async def _work(self, handler: Handler[K, V]) -> None:
+    async def _work(self, handler: Handler[K, V], backoff: Backoff) -> None:
         while not self._acquiring.is_stopped:
             try:
                 async for record in self:
-                    if not await self._handle(handler, record):
+                    if not await self._handle(handler, record, backoff):
                         raise ConfigurationError("handler must be async: the blocking client runs plain functions")
             except UnreadableRecords as error:
                 log_unreadable(error)
 
-    async def _handle(self, handler: Callable[[ShareRecord[K, V]], object], record: ShareRecord[K, V]) -> bool:
+    async def _handle(
+        self, handler: Callable[[ShareRecord[K, V]], object], record: ShareRecord[K, V], backoff: Backoff
+    ) -> bool:
         """Returns whether the handler is async."""
         try:
             with nullcontext() if self._spans is None else self._spans.processing(record):
@@ -245,7 +264,9 @@ class ShareConsumer(TrioClient, Generic[K, V]):
                 await result_of(result)
         except Exception:  # noqa: BLE001 - logged, and the group delivers the record again
             log_failure(record)
-            self._taking.settle([record], RELEASE)
+            await self._taking.release_later(record, backoff)
+        else:
+            backoff.failures = 0
         return True
 
     def stop(self) -> None:

@@ -20,6 +20,7 @@ from barnabas.client.deserializer import Deserializer, UndecodableRecord
 from barnabas.client.errors import ClientClosed
 from barnabas.client.positions import K, V
 from barnabas.client.queues.acquiring import Acquiring
+from barnabas.client.queues.backoff import Backoff
 from barnabas.client.queues.leases import ACCEPT, RELEASE, ShareRecord
 from barnabas.client.queues.tasks import ShareTasks
 from barnabas.client.serializer import LookUpFirst
@@ -43,6 +44,7 @@ class Taking(Generic[K, V]):
         self._convert: Final = deserializer.converter()
         self.tasks: Final = make_tasks(self._arrived)
         self._waiters: Final = trio.lowlevel.ParkingLot()
+        self._pausing: Final = trio.lowlevel.ParkingLot()
         self._looking_up: Final = trio.StrictFIFOLock()
         self._undecodable: list[ShareRecord[Any, Any]] = []
         """Records that the user has only in an error. They are released when somebody asks for more."""
@@ -60,12 +62,16 @@ class Taking(Generic[K, V]):
     def close(self) -> None:
         """Return no more records."""
         self.is_open, self._yield_at = False, -inf
-        self._waiters.unpark_all()
+        self._wake_all()
 
     def stop(self) -> None:
         """End all loops when they next ask for a record. Any thread or signal handler may call this."""
         self._acquiring.is_stopped, self._yield_at = True, -inf
-        self._later(self._waiters.unpark_all)
+        self._later(self._wake_all)
+
+    def _wake_all(self) -> None:
+        self._waiters.unpark_all()
+        self._pausing.unpark_all()
 
     def put_back(self, records: list[ShareRecord[Any, Any]]) -> None:
         """The caller of `take` was interrupted, and has not seen these records."""
@@ -84,6 +90,13 @@ class Taking(Generic[K, V]):
             is_news |= settle(record, kind, now)
         if is_news:
             self._soon(self.tasks.wake)
+
+    async def release_later(self, record: ShareRecord[Any, Any], backoff: Backoff) -> None:
+        """Release a failed record after a pause, unless its handler has given it an outcome. `stop` ends the pause."""
+        if record.offset in record._lease.open and self.is_open and not self._acquiring.is_stopped:
+            with trio.move_on_after(backoff.failed(record.delivery_count)):
+                await self._pausing.park()
+        self.settle([record], RELEASE)
 
     def abandon(self, records: Sequence[ShareRecord[Any, Any]]) -> None:
         """Release the records of a loop that has ended. The garbage collector may call this anywhere."""

@@ -7,6 +7,7 @@ import signal
 import threading
 import time
 
+import anyio
 import pytest
 import trio
 
@@ -18,6 +19,7 @@ from barnabas.client import (
     ShareConsumer,
     blocking,
 )
+from barnabas.client.queues.backoff import Backoff
 from barnabas.client.queues.taking import Taking
 from barnabas.testing import kafka
 from tests.support.client import guide, kinds
@@ -176,6 +178,7 @@ def test_async_deserializers_serve_several_handlers(one, kind):
     ("arguments", "words"),
     [
         ({"topics": re.compile("t.*")}, "no patterns"),
+        ({"topics": "a,b"}, "no patterns.*'a,b'"),
         ({"topics": []}, "topics must be"),
         ({"group": " "}, "group is empty"),
         ({"max_records": 0}, "at least 1"),
@@ -255,3 +258,43 @@ def test_the_blocking_pool_runs_again_after_an_error(one):
         queue.run(lambda _: queue.stop(), concurrency=2)
     queue.stop()  # a signal may come late
     assert one.lag(named["group"]) == 0
+
+
+def test_pauses_double_with_the_failures_of_the_worker_or_the_record():
+    backoff = Backoff(1, 10)
+    assert [backoff.failed(count) for count in (1, 1, 4, 1, 1)] == [1, 2, 8, 8, 10]
+    backoff.failures = 10**6
+    assert backoff.failed(1) == 10
+
+
+@pytest.mark.parametrize("kind", kinds.KINDS)
+def test_an_outage_does_not_use_up_the_queue_and_stop_ends_the_pause(one, kind):
+    async def work():
+        named, tried, failed = await new_queue(one.bootstrap, 2), [], anyio.Event()
+
+        async def handle(record):
+            tried.append(record.offset)
+            if record.offset == 0:
+                queue.reject(record)  # needs no pause
+            else:
+                failed.set()
+            raise ConnectionError("the database is down")
+
+        with anyio.fail_after(120):
+            async with kinds.ShareConsumer(one.bootstrap, **named) as queue, anyio.create_task_group() as tasks:
+                tasks.start_soon(lambda: queue.run(handle, backoff=200, max_backoff=200))
+                await failed.wait()
+                assert await queue.read(1, 0.3) == []
+                queue.stop()
+            async with kinds.ShareConsumer(one.bootstrap, **named) as queue:
+                [again] = await take(queue, 1)
+        assert (tried, again.offset, again.delivery_count) == ([0, 1], 1, 2)
+
+    kinds.run(kind, work)
+
+
+async def test_the_end_of_the_renewals_is_warned_of(one, caplog):
+    named = await new_queue(one.bootstrap, 1, settings={"share.record.lock.duration.ms": 1000})
+    async with ShareConsumer(one.bootstrap, **named, max_processing_time=0.1) as queue:
+        await take(queue, 2)
+        assert caplog.text.count("offset 0 has had no outcome for max_processing_time=0.1 s") == 1
