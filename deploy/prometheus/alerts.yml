@@ -65,6 +65,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "Members of groups keep coming and going"}
+      - alert: BarnabasDeadLettersLost
+        expr: sum by (instance) (increase(barnabas_share_dead_letters_lost_total[10m])) > 0
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} has archived {{ $value }} records without their dead letters"}
       - alert: BarnabasPartitionSkew
         expr: max(barnabas_partitions_led) > 10 + 1.5 * avg(barnabas_partitions_led)
         for: 30m

@@ -18,6 +18,8 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from barnabas.client import blocking
+from barnabas.client.config_kinds import GROUP
 from barnabas.local.probe import probe_ready
 from barnabas.protocol.messages.join_group import JoinGroupResponse
 from barnabas.protocol.messages.list_groups import ListGroupsRequest
@@ -98,6 +100,23 @@ def lose_members(running: Cluster) -> None:
         with Wire(broker.listener) as wire:
             for number in range(100):
                 wire.ask(join(group=f"lost-{number}", session=0.1), 3, JoinGroupResponse)
+
+
+def test_a_dead_letter_without_a_topic(running: Cluster, prometheus: Prometheus) -> None:
+    create_on(running, "jobs", running.brokers[0])
+    settings = {"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq.missing"}
+    with blocking.Admin(running.bootstrap) as admin:
+        assert admin.alter_configs(GROUP, {"workers": settings}) == {"workers": None}
+    with blocking.Producer(running.bootstrap) as producer:
+        producer.send("jobs", b"1")
+    prometheus.look_at(node.http for node in running.brokers)
+    with (
+        prometheus.raises("BarnabasDeadLettersLost"),
+        blocking.ShareConsumer(running.bootstrap, topics=["jobs"], group="workers") as queue,
+    ):
+        for record in queue:
+            queue.reject(record)
+            break
 
 
 def test_faults_of_brokers_and_groups(running: Cluster, prometheus: Prometheus) -> None:
