@@ -2,7 +2,8 @@
 
 Records come in the order of the log, but compaction may have removed older ones. So a tombstone may name something that
 does not exist, and then changes nothing. A member exists from the first record that names it. A group begins with its
-first record, and may replace a classic group that only keeps offsets. It ends with the tombstone of its epoch.
+first record, and ends with the tombstone of its epoch. It replaces any group of another type: compaction during the
+load may have removed that group's tombstone.
 """
 
 from __future__ import annotations
@@ -10,7 +11,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, MutableMapping
 from typing import Any, Final
 
-from barnabas.replicated.groups.classic.group import ClassicGroup
 from barnabas.replicated.groups.consumer.context import ConsumerContext
 from barnabas.replicated.groups.consumer.group import NO_ASSIGNMENT, ConsumerGroup
 from barnabas.replicated.groups.consumer.member import ConsumerMember
@@ -59,8 +59,6 @@ class ConsumerReplay:
             return found
         if not create:
             return None
-        if isinstance(found, ClassicGroup) and found.recorded is not None:
-            raise AssertionError(f"a record of a consumer group for {found}")
         group = self._groups[group_id] = ConsumerGroup(group_id)
         return group
 
@@ -68,8 +66,7 @@ class ConsumerReplay:
         if value is not None:
             group.replay_epoch(value.epoch, value.metadata_hash)
             return
-        if group.members or group.target or group.assignment_epoch != NO_ASSIGNMENT:
-            raise AssertionError(f"a tombstone of {group}, which is not taken apart yet")
+        self._context.forget(group, list(group.members))  # compaction may have removed their tombstones
         self._subscribes(group, group.subscribed_topics(), set())
         del self._groups[group.id]
 

@@ -1,8 +1,8 @@
 """Replays the records of streams groups.
 
 Compaction may have removed older records, so a tombstone may name something that does not exist. A member exists from
-the first record that names it. A group begins with its first record, and may replace a classic group that only keeps
-offsets. It ends with the tombstone of its epoch.
+the first record that names it. A group begins with its first record, and ends with the tombstone of its epoch. It
+replaces any group of another type: compaction during the load may have removed that group's tombstone.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from barnabas.replicated.groups.classic.group import ClassicGroup
 from barnabas.replicated.groups.consumer.group import NO_ASSIGNMENT
 from barnabas.replicated.groups.consumer.member import LEAVE_EPOCH
 from barnabas.replicated.groups.group import Group
@@ -31,17 +30,15 @@ def replay(record: Record, groups: MutableMapping[str, Group], context: StreamsC
     key: Any = record.key
     group = groups.get(key.group_id)
     if record.value is not None:
-        if isinstance(group, ClassicGroup) and group.recorded is not None:
-            raise AssertionError(f"a record of a streams group for {group}")
         if not isinstance(group, StreamsGroup):
             group = groups[key.group_id] = StreamsGroup(key.group_id)
         _replay_value(group, key, record.value)
     elif isinstance(group, StreamsGroup):
         if key.NAME != "StreamsGroupMetadataKey":
             _replay_tombstone(group, key, context)
-        elif group.members:
-            raise AssertionError(f"a tombstone of {group}, which is not taken apart yet")
         else:
+            for member_id in group.members:  # compaction has removed their tombstones
+                context.forget(group.id, member_id)
             context.deadlines.cancel((INITIAL_DELAY, group.id, ""))
             del groups[group.id]
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from typing import Any
 
 import pytest
@@ -13,8 +14,9 @@ from barnabas.protocol.messages.offset_commit import OffsetCommitRequest
 from barnabas.replicated.groups.assignors import ASSIGNORS
 from barnabas.replicated.groups.consumer.heartbeat import check_heartbeat
 from barnabas.replicated.groups.offsets.commit import check_txn_commit
+from barnabas.replicated.records import OFFSETS
 from tests.support.coordinators.consumer_groups import GROUP, ConsumerGroupsHarness, Member, settle, topic_id
-from tests.support.coordinators.group_requests import txn_commit
+from tests.support.coordinators.group_requests import commit, join, txn_commit
 
 JOIN: dict[str, Any] = {
     "group_id": GROUP,
@@ -269,3 +271,21 @@ def test_a_group_follows_the_assignment_interval_that_was_set_for_all_brokers(ha
     harness.advance(11)
     second.beat()
     assert "b" in harness.group.target
+
+
+def test_a_log_loads_whichever_part_of_it_is_compacted(harness):
+    """The cleaner may work while the log is loaded."""
+    harness.ask(commit({"t": {0: 5}}))
+    for _ in range(2):
+        harness.ask(join(), 3)
+        harness.advance(600)
+        member = Member(harness, "a", ["t"])
+        member.join()
+        member.leave()
+    Member(harness, "b", ["t"]).join()
+    log, before = harness.log, harness.describe()
+    kept = {OFFSETS.encode(record)[0]: index for index, record in enumerate(log)}.values()
+    for start, end in itertools.combinations(range(len(log) + 1), 2):
+        harness.log = [record for index, record in enumerate(log) if index in kept or not start <= index < end]
+        harness.reload()
+        assert harness.describe() == before
