@@ -16,9 +16,9 @@ The same input gives the same assignment.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from heapq import heapify, heappop, heappush, heapreplace
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 import msgspec
 
@@ -26,6 +26,7 @@ from barnabas.replicated.groups.streams.tasks import NO_TASKS, Task, Tasks
 
 _Zone: TypeAlias = tuple[str | None, ...]
 """A process's values of the rack tags."""
+_SPREADS_KEPT: Final = 1_000
 
 
 class Candidate(msgspec.Struct, frozen=True, kw_only=True):
@@ -96,8 +97,10 @@ class _Pool:
             heappush(self._heap, other)
         return entry
 
-    def least_load(self, taken: Collection[_Process]) -> tuple[int, float]:
+    def least_load(self, taken: Collection[_Process] = ()) -> tuple[int, float]:
         """The load of the thread and the process that `give` would choose."""
+        if self._processes[self._heap[0][2]] not in taken:
+            return self._heap[0][:2]
         entry = self._pop(taken)
         heappush(self._heap, entry)
         return entry[:2]
@@ -110,6 +113,65 @@ class _Pool:
         process.count += 1
         heappush(self._heap, self._entry(number))
         return process.threads[index]
+
+
+class _Pools:
+    """A pool for each zone, and the zones by load."""
+
+    def __init__(self, zones: Mapping[_Zone, Sequence[_Process]]) -> None:
+        self._zones = list(zones)
+        self._pools = [_Pool(processes) for processes in zones.values()]
+        self._heap = sorted((pool.least_load(), number) for number, pool in enumerate(self._pools))
+
+    def give(self, taken: Collection[_Process], is_wanted: Callable[[_Zone], bool]) -> _Thread:
+        """Like `_Pool.give`, among the wanted zones. There must be one."""
+        if len(self._pools) == 1:
+            return self._pools[0].give(taken)
+        best, seen = None, []
+        while best is None or (self._heap and self._heap[0] < best):
+            _, number = heappop(self._heap)
+            seen.append(number)
+            if is_wanted(self._zones[number]):
+                found = self._pools[number].least_load(taken), number
+                best = found if best is None else min(best, found)
+        thread = self._pools[best[1]].give(taken)
+        for number in seen:
+            heappush(self._heap, (self._pools[number].least_load(), number))
+        return thread
+
+
+class _Spread:
+    """Finds the best zones for a task's next copy: they have a process without one, and differ in the most tags."""
+
+    def __init__(self, zones: Mapping[_Zone, Sequence[_Process]]) -> None:
+        self._zones = zones
+        self._values = [set(of_tag) for of_tag in zip(*zones, strict=True)]
+        self._known: dict[tuple[_Zone, ...], Callable[[_Zone], bool]] = {}
+
+    def best_after(self, copies: Iterable[_Process]) -> Callable[[_Zone], bool]:
+        """A function that says whether a zone is among the best."""
+        used = tuple([process.zone for process in copies])
+        if used not in self._known:
+            if len(self._known) >= _SPREADS_KEPT:
+                self._known.clear()
+            self._known[used] = self._judge(used)
+        return self._known[used]
+
+    def _judge(self, used: tuple[_Zone, ...]) -> Callable[[_Zone], bool]:
+        seen = [{None, *of_tag} for of_tag in zip(*used, strict=True)]
+        novelties: dict[_Zone, int] = {}
+
+        def novelty(zone: _Zone) -> int:
+            if zone not in novelties:
+                is_full = used.count(zone) >= len(self._zones[zone])
+                novelties[zone] = -1 if is_full else sum(v not in old for v, old in zip(zone, seen, strict=True))
+            return novelties[zone]
+
+        most, possible = 0, sum(not values <= old for values, old in zip(self._values, seen, strict=True))
+        for zone in self._zones:
+            if (most := max(most, novelty(zone))) == possible:
+                break
+        return lambda zone: novelty(zone) == most
 
 
 class _Placement:
@@ -131,7 +193,8 @@ class _Placement:
             for member in (thread.member for thread in self.threads)
         )
         for task, threads in self._with_state.items():
-            threads.sort(key=lambda thread: _staleness(thread.member, task))
+            if len(threads) > 1:
+                threads.sort(key=lambda thread: _staleness(thread.member, task))
 
     def _by_task(self, tasks_of_threads: Iterable[Iterable[Task]]) -> dict[Task, list[_Thread]]:
         found: dict[Task, list[_Thread]] = {}
@@ -164,36 +227,26 @@ class _Placement:
 
     def place_standbys(self, tasks: list[Task], wanted: int) -> None:
         replicas = min(wanted, len(self._processes) - 1)
+        if not replicas:
+            return
         limit = -(-(len(self._copies) + replicas * len(tasks)) // len(self.threads))
+        spread = _Spread(self._zones)
         for task in tasks:
             copies = self._copies[task]
             for thread in (*self._running.get(task, ()), *self._with_state.get(task, ())):
-                has_room = len(copies) <= replicas and thread.count < limit and thread.process not in copies
-                if has_room and thread.process.zone in self._best_zones(copies):
+                has_room = len(copies) <= replicas and thread.process not in copies and thread.count < limit
+                if has_room and spread.best_after(copies)(thread.process.zone):
                     thread.process.count += 1
                     self._stand_by(task, thread)
-        pools = {zone: _Pool(processes) for zone, processes in self._zones.items()}
+        pools = _Pools(self._zones)
         for task in tasks:
             copies = self._copies[task]
             while len(copies) <= replicas:
-                pool = min((pools[zone] for zone in self._best_zones(copies)), key=lambda p: p.least_load(copies))
-                self._stand_by(task, pool.give(copies))
+                self._stand_by(task, pools.give(copies, spread.best_after(copies)))
 
     def _stand_by(self, task: Task, thread: _Thread) -> None:
         thread.standby.append(task)
         self._copies[task].append(thread.process)
-
-    def _best_zones(self, copies: list[_Process]) -> list[_Zone]:
-        """The zones that have a process without a copy, and differ from the copies' zones in the most tags."""
-        used = [process.zone for process in copies]
-        values = [{None, *of_tag} for of_tag in zip(*used, strict=True)]
-        novelty = {
-            zone: sum(value not in seen for value, seen in zip(zone, values, strict=True))
-            for zone, processes in self._zones.items()
-            if used.count(zone) < len(processes)
-        }
-        most = max(novelty.values())
-        return [zone for zone, count in novelty.items() if count == most]
 
 
 def _staleness(member: Candidate, task: Task) -> tuple[bool, int]:

@@ -6,6 +6,7 @@ of the list, and not a counter. So it also changes when a member leaves, and a n
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterable
 from hashlib import blake2b
 from typing import Final
@@ -23,7 +24,7 @@ def checksum(member: StreamsMember | None) -> int:
     """The member's part of the group's sum. It is 0 without an endpoint, and positive otherwise."""
     if member is None or member.endpoint is None:
         return 0
-    facts = repr((member.endpoint, sorted(member.assigned.active), sorted(member.assigned.standby)))
+    facts = repr((member.endpoint, by_subtopology(member.assigned.active), by_subtopology(member.assigned.standby)))
     return int.from_bytes(blake2b(facts.encode(), digest_size=8).digest(), "big") + 1
 
 
@@ -52,6 +53,6 @@ def _partitions(tasks: Iterable[Task], topology: Topology, layout: Layout) -> li
     for name, indexes in by_subtopology(tasks):
         for topic in sorted(set(inputs_of(topology.subtopologies[name]))):
             count = layout.partitions.get(topic, 0)
-            if partitions := [index for index in indexes if index < count]:
+            if partitions := indexes[: bisect_left(indexes, count)]:
                 found.append(Response.TopicPartition(topic=topic, partitions=partitions))
     return found

@@ -90,3 +90,17 @@ def test_a_settled_group_keeps_its_standbys():
     members = {f"{process}{thread}": Candidate(process_id=process) for process in "abc" for thread in range(2)}
     first = assign(members, {"0": 12, "1": 12}, {"1"}, 1)
     assert assign(holding(members, first), {"0": 12, "1": 12}, {"1"}, 1) == first
+
+
+def test_copies_differ_in_every_tag_among_many_zones():
+    tags = {str(n): {"zone": str(n % 3), "host": str(n % 60)} for n in range(120)}
+    members = {name: Candidate(process_id=name, tags=own) for name, own in tags.items()}
+    target = assign(members, {"0": 600}, {"0"}, 2, ["zone", "host"])
+    places = {
+        (task, tag)
+        for name, tasks in target.items()
+        for task in tasks.active | tasks.standby
+        for tag in tags[name].items()
+    }
+    assert len(places) == 600 * 3 * 2
+    assert {len(tasks.standby) for tasks in target.values()} == {10}
