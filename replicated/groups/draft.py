@@ -18,7 +18,7 @@ class Draft:
     `now` is in seconds of the monotonic clock, and `now_ms` is the wall clock in ms. `listener` gets the events.
     """
 
-    __slots__ = ("_listener", "answers", "may_see", "now", "now_ms", "records")
+    __slots__ = ("_listener", "answers", "may_be_split", "may_see", "now", "now_ms", "records")
 
     def __init__(self, now: float, now_ms: int, listener: GroupListener = nobody_listens) -> None:
         self.now = now
@@ -26,6 +26,8 @@ class Draft:
         self._listener = listener
         self.may_see: Callable[[str], bool] = lambda topic: True
         self.records: list[CoordinatorRecord] = []
+        self.may_be_split = False
+        """Whether the records may take several batches, because a crash between them does no harm."""
         self.answers: list[Answer] = []
 
     def answer(self, waiter: Waiter, response: Any) -> None:
@@ -38,7 +40,7 @@ class Draft:
 
     def decision(self, *, atomic: bool = True) -> Decision:
         """The finished decision. `atomic`: all records or none, see `Result`."""
-        return Result(self.records, self.answers, atomic)
+        return Result(self.records, self.answers, atomic and not self.may_be_split)
 
 
 def _ignore(error: WireError) -> None:

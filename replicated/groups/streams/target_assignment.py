@@ -35,7 +35,11 @@ def new_target(
 
 
 def record_target(group: StreamsGroup, target: Mapping[str, Tasks], epoch: int, draft: Draft) -> None:
-    """Write the targets that have changed, and their epoch."""
+    """Write the targets that have changed, and their epoch.
+
+    A large group's targets do not fit into one batch. Their epoch comes last: without it, they are computed again.
+    """
+    draft.may_be_split = True
     for member_id, tasks in target.items():
         if group.target.get(member_id) != tasks:
             draft.records.append(target_record(group.id, member_id, tasks))
