@@ -42,7 +42,7 @@ from barnabas.replicated.groups.streams.members import (
     known_member,
     needs_new_target,
 )
-from barnabas.replicated.groups.streams.reconciliation import reconcile
+from barnabas.replicated.groups.streams.reconciliation import in_new_process, reconcile
 from barnabas.replicated.groups.streams.records import (
     Basis,
     current_record,
@@ -186,8 +186,10 @@ class Heartbeat:
         return (member for member in self._group.holders(task) if member.id != self._known_as)
 
     def _reconcile(self, epoch: int, target: Tasks) -> StreamsMember:
-        group_id = self._group.id
-        after = reconcile(self._member, epoch, target, self._owned, self._other_holders)
+        group_id, member = self._group.id, self._member
+        if self._request.member_epoch == JOIN_EPOCH and member.process_id != self._before.process_id:
+            member = in_new_process(member, self._other_holders)
+        after = reconcile(member, epoch, target, self._owned, self._other_holders)
         if after != self._member:
             self._draft.records.append(current_record(group_id, after))
             if after.state is MemberState.UNREVOKED_TASKS:

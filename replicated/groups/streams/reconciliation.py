@@ -65,6 +65,15 @@ def reconcile(
     return _moved(member, state, target_epoch, reached, NO_TASKS)
 
 
+def in_new_process(member: StreamsMember, other_holders: Callable[[Task], Iterable[StreamsMember]]) -> StreamsMember:
+    """A member that joins from another process runs nothing yet. It loses the tasks that others hold there."""
+    active, standby = member.assigned.active, member.assigned.standby
+    held = {task for task in active | standby if any(o.process_id == member.process_id for o in other_holders(task))}
+    if not held:
+        return member
+    return _moved(member, MemberState.UNRELEASED_TASKS, member.epoch, Tasks(active - held, standby - held), NO_TASKS)
+
+
 def _still_holds(still_owned: Tasks | None, tasks: Tasks) -> bool:
     return still_owned is None or still_owned.overlaps(tasks)
 

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import copy
+import itertools
 import random
+import tracemalloc
 
 import pytest
 
-from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.list_groups import ListGroupsRequest
 from barnabas.protocol.messages.streams_group_heartbeat import StreamsGroupHeartbeatRequest as Request
 from barnabas.protocol.messages.streams_group_heartbeat import StreamsGroupHeartbeatResponse as Response
@@ -228,6 +231,8 @@ def test_whatever_members_do_no_task_runs_twice_and_the_group_settles(seed):
     for step in range(250):
         slot, chance = rng.randrange(6), rng.random()
         about = {"process_id": str(slot // 2), "instance_id": f"i{slot}" if slot % 3 == 0 else None}
+        if about["instance_id"]:
+            about["process_id"] = str(rng.randrange(3))
         chosen = threads.setdefault(slot, thread(f"m{step}", **about))
         if chance < 0.06 and chosen.epoch and chosen.id in harness.group.members:
             harness.send(threads.pop(slot).request(member_epoch=-2 if about["instance_id"] else -1))
@@ -250,3 +255,80 @@ def test_whatever_members_do_no_task_runs_twice_and_the_group_settles(seed):
     harness.settle(*threads.values())
     assert {each.id: each.running for each in threads.values()} == harness.group.target
     assert sum(len(each.running.active) for each in threads.values()) == 6
+
+
+@pytest.mark.parametrize("interval_ms", ["0", "2000"])
+def test_static_threads_that_return_in_a_new_process_never_share_a_task(interval_ms):
+    """Between their joins, the two threads look like two processes, and one gets standbys of the other's tasks."""
+    harness = Harness(standby_replicas=Bounded(1, 0, 2))
+    old, new = ([thread(f"{process}{n}", instance_id=n, process_id=process) for n in "12"] for process in "pq")
+    harness.settle(*old)
+    for each in old:
+        harness.send(each.request(member_epoch=-2))
+    harness.beat(new[0])
+    assert new[0].running.standby
+    harness.configure("streams.assignment.interval.ms", interval_ms)
+    harness.beat(new[1])
+    check_holders((each.process_id, each.running) for each in new)
+    check_group(harness.group)
+    harness.advance(2)
+    harness.settle(*new)
+    assert [each.running for each in new] == [each.running for each in old]
+
+
+def test_a_log_loads_whichever_part_of_it_is_compacted():
+    """The cleaner may work while the log is loaded, and a follower may copy a part that its leader has compacted."""
+    harness = Harness()
+    for _ in range(2):
+        harness.ask(commit({"in": {0: 5}}))
+        harness.ask(join(), 3)
+        harness.advance(600)
+        only = thread("a")
+        harness.settle(only)
+        harness.beat(only, member_epoch=-1)
+    harness.settle(thread("b"))
+    log, before = harness.log, durable_state(harness.group)
+    kept = {OFFSETS.encode(record)[0]: index for index, record in enumerate(log)}.values()
+    for start, end in itertools.combinations(range(len(log) + 1), 2):
+        harness.log = [record for index, record in enumerate(log) if index in kept or not start <= index < end]
+        harness.reload()
+        assert durable_state(harness.group) == before
+
+
+def test_a_long_subtopology_id_takes_no_memory_for_each_task():
+    harness, name = Harness(1000), "0" * 30_000
+    only = thread("a", topology(part(name, "in")), user_endpoint=Request.Endpoint(host="h", port=1))
+    tracemalloc.start()
+    try:
+        harness.beat(only)
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert len(only.running.active) == 1000
+    assert peak < 1000 * len(name) / 2
+
+
+@pytest.mark.parametrize("delay_ms", ["0", "3000"])
+def test_a_target_may_be_larger_than_a_batch_and_a_crash_may_tear_it(delay_ms):
+    class SmallBatches(Harness):
+        def prepare(self, records, *, atomic):
+            if atomic and len(records) > 5:
+                raise WireError(ErrorCode.MESSAGE_TOO_LARGE)
+            return super().prepare(records, atomic=atomic)
+
+    harness, threads = SmallBatches(16), [thread(name) for name in "abcdefgh"]
+    harness.configure("streams.initial.rebalance.delay.ms", delay_ms)
+    assert not any(harness.beat(each).error_code for each in threads)
+    harness.advance(3)
+    assert harness.group.state_name == "Reconciling"
+    harness.settle(*threads)
+    harness.configure("streams.num.standby.replicas", "1")
+    start = len(harness.log)
+    assert not harness.send(threads[0].request()).error_code
+    log = harness.log
+    for end in range(start, len(log)):
+        harness.log, survivors = log[:end], copy.deepcopy(threads)
+        harness.reload()
+        harness.settle(*survivors)
+        check_group(harness.group)
+        assert sum(len(each.running.standby) for each in survivors) == 16
