@@ -77,6 +77,7 @@ def dev(
 ) -> None:
     """Start a cluster and stay in the foreground. Ctrl-C stops everything. The data stays in the directory."""
     if context.invoked_subcommand is not None:
+        context.default_map = {context.invoked_subcommand: {"directory": directory}}  # `dev --dir DIR stop`
         return
     names = (*(services or ()), *(["schema-registry"] if schema_registry else ()))
     try:
