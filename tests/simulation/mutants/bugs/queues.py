@@ -1,4 +1,4 @@
-"""Bugs of share partitions, of the share coordinator, and of the share consumer."""
+"""Bugs of share groups, of share partitions, of the share coordinator, and of the share consumer."""
 
 from __future__ import annotations
 
@@ -16,6 +16,9 @@ from barnabas.broker.shares.log_reader import LogReader
 from barnabas.broker.shares.spans import State
 from barnabas.client.queues.tasks import ShareTasks
 from barnabas.protocol.errors import WireError
+from barnabas.replicated.groups.share import heartbeat
+from barnabas.replicated.groups.share.group import StoredPartitions
+from barnabas.replicated.groups.share.groups import ShareGroups
 from barnabas.replicated.share_state.machine import ShareCoordinator
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 from tests.simulation.workloads.queues import PLAIN, TRANSACTED, QueueLoad, ShareGroup
@@ -68,6 +71,21 @@ def _snapshot_of_the_change(original: Any, machine: ShareCoordinator, key: Any, 
 
 def _newest_snapshot(machine: ShareCoordinator) -> int:
     return max((state.snapshot_offset for state in machine.states.values()), default=0)
+
+
+def _load_without_state(original: Any, groups: ShareGroups, now: float) -> None:
+    original(groups, now)
+    for group in groups:
+        group.stored = StoredPartitions()
+
+
+def _leave_with_the_state(original: Any, heartbeats: Any, group: Any, *args: Any) -> None:
+    original(heartbeats, group, *args)
+    group.stored = StoredPartitions()
+
+
+def _assign_one_short(original: Any, members: Any, assignable: Any, min_readers: int) -> Any:
+    return original(members, {topic: each - {max(each)} or each for topic, each in assignable.items()}, min_readers)
 
 
 async def _send_once(original: Any, *args: Any) -> None:
@@ -133,4 +151,16 @@ MUTANTS: Final = (
         kinds=("process crash", "lost connections"),
     ),
     _bug("commit does not wait for the brokers", Patch(ShareTasks, "commit", _do_not_wait), seed=2),
+    _bug(
+        "a new group coordinator initialises the partitions again",
+        wrapped(ShareGroups, "loaded", _load_without_state),
+        seed=2,
+        kinds=("process crash",),
+    ),
+    _bug(
+        "a member that leaves makes the group start over",
+        wrapped(heartbeat.Heartbeats, "remove", _leave_with_the_state),
+        seed=1,
+    ),
+    _bug("a topic's last partition gets no member", wrapped(heartbeat, "assign", _assign_one_short), seed=2),
 )
