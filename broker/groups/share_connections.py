@@ -14,6 +14,8 @@ if TYPE_CHECKING:
 
 _Member: TypeAlias = tuple[str, str]
 """The ids of a group and a member."""
+_MOST_ON_CONNECTION: Final = 1000
+"""Members that time out stay here, so the oldest are dropped. If one still lives, its next heartbeat adds it again."""
 
 
 class ShareConnections:
@@ -22,7 +24,7 @@ class ShareConnections:
     def __init__(self, gone: Callable[[str, str], None]) -> None:
         self._gone: Final = gone
         self._last: Final[dict[_Member, Connection]] = {}
-        self._members: Final[dict[Connection, set[_Member]]] = {}
+        self._members: Final[dict[Connection, dict[_Member, None]]] = {}
 
     def heard(self, group_id: str, member_id: str, connection: Connection) -> None:
         """The group has accepted a heartbeat from this connection."""
@@ -32,14 +34,17 @@ class ShareConnections:
         self.left(group_id, member_id)
         self._last[member] = connection
         is_new = connection not in self._members
-        self._members.setdefault(connection, set()).add(member)
+        members = self._members.setdefault(connection, {})
+        members[member] = None
+        if len(members) > _MOST_ON_CONNECTION:
+            self.left(*next(iter(members)))
         if is_new:
             connection.on_close(self._closed)
 
     def left(self, group_id: str, member_id: str) -> None:
         """The member has left its group."""
         if (connection := self._last.pop((group_id, member_id), None)) is not None:
-            self._members[connection].remove((group_id, member_id))
+            del self._members[connection][group_id, member_id]
 
     def _closed(self, connection: Connection) -> None:
         for member in sorted(self._members.pop(connection)):
