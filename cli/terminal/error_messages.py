@@ -34,6 +34,7 @@ ADVICE: Final[Mapping[ErrorCode, str]] = {
     ErrorCode.INVALID_REPLICA_ASSIGNMENT: "`barnabas cluster describe` shows the brokers",
     ErrorCode.OFFSET_OUT_OF_RANGE: "the log does not have this offset; --from beginning reads from its first record",
     ErrorCode.GROUP_ID_NOT_FOUND: "`barnabas group list` shows the groups",
+    ErrorCode.INCONSISTENT_GROUP_PROTOCOL: "`barnabas group list` shows the group's type; a share group needs --queue",
     ErrorCode.NON_EMPTY_GROUP: "stop its members first; `barnabas group describe` shows them",
     ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC: "stop the members that subscribe to it first",
     ErrorCode.TRANSACTIONAL_ID_NOT_FOUND: "`barnabas transaction list` shows the transactional ids",

@@ -114,6 +114,8 @@ async def _in_asyncio(loop: asyncio.AbstractEventLoop, awaitable: Awaitable[T]) 
     async def run() -> None:
         try:
             outcome[:] = await awaitable, None
+        except asyncio.CancelledError as error:
+            outcome[:] = None, error if task.cancelling() else _failure_from(error)
         except BaseException as error:  # noqa: BLE001 - raised in the task that waits for it
             outcome[:] = None, error
 
@@ -134,3 +136,10 @@ async def _in_asyncio(loop: asyncio.AbstractEventLoop, awaitable: Awaitable[T]) 
         raise outcome.pop()
     result: T = outcome[0]
     return result
+
+
+def _failure_from(error: asyncio.CancelledError) -> RuntimeError:
+    """Nobody has cancelled the client's call. Raised as it is, the error would end the caller's task silently."""
+    failure = RuntimeError("the function raised CancelledError: it may have awaited a task that was cancelled")
+    failure.__cause__ = error
+    return failure

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from barnabas.client.admin import Admin
-from barnabas.operations.doctor import nodes, partitions, placement, quorum, security, settings
+from barnabas.operations.doctor import dead_letters, nodes, partitions, placement, quorum, security, settings
 from barnabas.operations.doctor.causes import Cause, causes
 from barnabas.operations.doctor.examine import examine
 from barnabas.operations.doctor.finding import Examination, Finding, Severity
@@ -17,7 +17,15 @@ from barnabas.operations.wording import listed
 _BROKER: Final = re.compile(r"\bbroker (\d+)\b")
 _FORBIDDEN: Final = "_AUTHORIZATION_FAILED"
 _UNSEEN: Final = "there may be problems that cannot be seen"
-_CHECKS = (partitions.check, placement.check, nodes.check, quorum.check, settings.check, security.check)
+_CHECKS = (
+    partitions.check,
+    placement.check,
+    nodes.check,
+    quorum.check,
+    settings.check,
+    security.check,
+    dead_letters.check,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,5 +99,5 @@ def _not_allowed(failures: Sequence[str]) -> Finding:
         f"may not look at everything: {listed(dict.fromkeys(things))}",
         _UNSEEN,
         "log in as a super user, or grant this user access: barnabas acl allow USER describe,describe-configs "
-        "--cluster --topic '*'; barnabas acl allow USER describe --group '*'",
+        "--cluster --topic '*'; barnabas acl allow USER describe,describe-configs --group '*'",
     )

@@ -10,7 +10,7 @@ from typing import Final
 
 import trio
 
-from barnabas.client.admin import BROKER, TOPIC, Admin, BrokerDescription, BrokerDisks, TopicDescription
+from barnabas.client.admin import BROKER, GROUP, TOPIC, Admin, BrokerDescription, BrokerDisks, TopicDescription
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import NO_LEADER, Node, PartitionView
 from barnabas.client.network.connection import ConnectionLost, WrongNode
@@ -73,6 +73,7 @@ async def _look(admin: Admin) -> Examination:
     fenced = frozenset(broker.node.id for broker in snapshot.cluster.brokers if broker.fenced)
     live = [broker.node.id for broker in snapshot.cluster.brokers if broker.node.id not in silent | fenced]
     configs = await _configs(admin, BROKER, map(str, live), failures)
+    groups = await _configs(admin, GROUP, snapshot.share_groups, failures) if snapshot.share_groups else {}
     disks = await _disks(admin, live, failures)
     ends = await _certificate_ends([each.node for each in cluster.brokers if each.node.id in live], configs)
     # Do this last, because a broker that waits for a controller answers nothing else on the same connection.
@@ -98,6 +99,7 @@ async def _look(admin: Admin) -> Examination:
         controller_clock=seen.clock,
         without_controller=seen.without,
         controllers=None if not seen.lost else await _doors(configs),
+        share_group_configs=groups,
     )
 
 

@@ -80,3 +80,4 @@ class Examination:
     """When the certificate of each broker's listener expires, in seconds since 1970."""
     controllers: tuple[ControllerDoor, ...] | None = None
     """Checked only if no broker got an answer from the active controller."""
+    share_group_configs: Mapping[str, Mapping[str, str | None]] = field(default_factory=dict)

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 import signal
+import subprocess
+import sys
 import threading
 import time
+from pathlib import Path
 
 import anyio
 import pytest
@@ -21,6 +25,7 @@ from barnabas.client import (
 )
 from barnabas.client.queues.backoff import Backoff
 from barnabas.client.queues.taking import Taking
+from barnabas.operations.doctor.diagnosis import diagnose
 from barnabas.testing import kafka
 from tests.support.client import guide, kinds
 from tests.support.client.queue_suite import CHECKS, LOCK, OVERRIDES, SHORT_LOCKS, new_queue, take
@@ -298,3 +303,58 @@ async def test_the_end_of_the_renewals_is_warned_of(one, caplog):
     async with ShareConsumer(one.bootstrap, **named, max_processing_time=0.1) as queue:
         await take(queue, 2)
         assert caplog.text.count("offset 0 has had no outcome for max_processing_time=0.1 s") == 1
+
+
+def test_a_handler_that_awaits_a_cancelled_task_has_failed(one, caplog):
+    async def work():
+        async def handle(record):
+            if record.delivery_count == 1:
+                task = asyncio.create_task(asyncio.Event().wait())
+                task.cancel()
+                await task
+            queue.stop()
+
+        async with kinds.ShareConsumer(one.bootstrap, **await new_queue(one.bootstrap, 1)) as queue:
+            await queue.run(handle, backoff=0)
+            return queue.statistics()
+
+    counted = kinds.run("asyncio", work)
+    assert (counted.records_released, counted.records_acknowledged) == (1, 1)
+    assert "awaited a task that was cancelled" in caplog.text
+
+
+def test_the_doctor_finds_dead_letter_topics_that_cannot_be_written(one):
+    one.reset()
+    one.create_topic("dlq.closed")
+    one.create_topic("dlq.open", errors_deadletterqueue_group_enable=True)
+
+    async def look():
+        async with kinds.Admin(one.bootstrap) as admin:
+            for topic in ("dead", "dlq.missing", "dlq.closed", "dlq.open", ""):
+                named = await new_queue(one.bootstrap, 0, settings={"errors.deadletterqueue.topic.name": topic})
+                await admin.alter_share_group_offsets(named["group"], {(named["topics"][0], 0): 0})
+            return (await diagnose(admin)).findings
+
+    assert sorted(each.problem for each in trio.run(look) if each.check == "lost-dead-letters") == [
+        "its dead-letter topic dead does not begin with dlq.",
+        "its dead-letter topic dlq.closed does not have errors.deadletterqueue.group.enable=true",
+        "its dead-letter topic dlq.missing does not exist",
+    ]
+
+
+def test_the_command_says_that_a_share_group_needs_its_own_option(one):
+    named = queue_of(one, 1)
+    [topic], group = named["topics"], named["group"]
+    with blocking.Admin(one.bootstrap) as admin:
+        admin.alter_share_group_offsets(group, {(topic, 0): 0})
+    command = [
+        Path(sys.executable).with_name("barnabas"),
+        "consume",
+        topic,
+        "--group",
+        group,
+        "--bootstrap",
+        one.bootstrap,
+    ]
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    assert "a share group needs --queue" in ended.stderr
