@@ -201,7 +201,9 @@ class WireError(Exception):
     def __init__(self, code: ErrorCode, message: str | None = None) -> None:
         super().__init__(code, message)
         self.code = code
-        self.message = message and message[:_LONGEST_MESSAGE]
+        if message is not None and len(message) > _LONGEST_MESSAGE:  # its end often says what is wrong
+            message = f"{message[: _LONGEST_MESSAGE // 2]}...{message[3 - _LONGEST_MESSAGE // 2 :]}"
+        self.message = message
 
     def __str__(self) -> str:
         return f"{self.code.name}: {self.message or self.code.text}"

@@ -8,6 +8,8 @@ import pytest
 from docgen import ROOT, without_effect
 from msgspec.structs import fields
 
+from barnabas.metadata.group_configs import group_configs
+from barnabas.metadata.share_settings import ShareSettings
 from barnabas.metadata.topic_configs import topic_configs
 from barnabas.server.settings.definitions import node_definitions
 from barnabas.server.settings.settings import Settings
@@ -44,11 +46,20 @@ def test_nodes_read_all_other_settings(read_at_start):
     ]
     named = {name for path in files for name in re.findall(r'"([a-z0-9.]+)"', path.read_text(encoding="utf-8"))}
     put_together = {f"sasl.oauthbearer.allow.unverified.{what}" for what in ("audience", "issuer")}
-    assert node_definitions().keys() - IGNORED - read_at_start - named == put_together
+    assert node_definitions().keys() - IGNORED - read_at_start - named - _read_for_share_groups() == put_together
+
+
+def _read_for_share_groups():
+    """The defaults for a group that sets nothing, and the bounds for one that sets all numbers."""
+    names = set()
+    lookup = ShareSettings(lambda name: names.add(name) or 1, 1)
+    for own in ({}, {name: "1" for name in group_configs() if name.endswith((".ms", ".limit", ".locks"))}):
+        lookup._resolve(own, {})
+    return names
 
 
 def test_the_topic_settings_that_take_effect():
     of_logs = {field.name.replace("_", ".") for field in fields(LogConfig)}
     others = {f"{side}.replication.throttled.replicas" for side in ("leader", "follower")}
-    others.add("unclean.leader.election.enable")
+    others |= {"unclean.leader.election.enable", "errors.deadletterqueue.group.enable"}
     assert {name for name in topic_configs() if not without_effect.of_topic(name)} == of_logs | others

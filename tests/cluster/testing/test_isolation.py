@@ -16,6 +16,7 @@ TOKENS = {"delegation.token.secret.key": "only for tests"}
 NAMED = {
     "describe_topics": ["orders"],
     "describe_groups": ["billing"],
+    "describe_share_groups": ["workers"],
     "describe_transactions": ["till"],
 }
 """Calls that need to be told what to describe. `everything` makes all others by itself."""
@@ -47,6 +48,7 @@ def change_everything(running):
             producer.send("orders", b"open")
         with Consumer(running.bootstrap, group="billing", **settings) as consumer:
             consumer.commit({("orders", 0): 1})
+        successes(admin.alter_share_group_offsets("workers", {("orders", 0): 0}))
         successes(admin.alter_configs(BROKER, {"": {"log.retention.ms": 1, "min.insync.replicas": 2}}))
         successes(admin.alter_configs(BROKER, {1: {"message.max.bytes": 5000}}))
         successes(admin.alter_configs(GROUP, {"billing": {"consumer.session.timeout.ms": 50000}}))

@@ -6,11 +6,11 @@ import time
 
 import pytest
 from cryptography.x509.oid import ExtendedKeyUsageOID as Usage
-from structlog.testing import capture_logs
 
 from barnabas.server.listeners.node_connections import ChangeableLink
 from barnabas.server.settings.settings import SettingsError
 from barnabas.server.tls import renewal
+from tests.support.logs import capture_logs
 from tests.support.security.tls_meeting import DAY, Issued, client, listener, meet, node_settings
 
 ROOT = Issued("root", ca=True, end=100 * DAY)

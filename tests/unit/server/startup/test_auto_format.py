@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 import trio
-from structlog.testing import capture_logs
 
 from barnabas.net.memory import MemoryNetwork
 from barnabas.raft.checkpoint import decode_checkpoint
@@ -17,6 +16,7 @@ from barnabas.server.startup.auto_format import format_at_first_start
 from barnabas.server.startup.format import format_directory
 from barnabas.storage.disk.checkpoint import MetaProperties
 from barnabas.storage.disk.real_disk import RealDisk
+from tests.support.logs import capture_logs
 
 CLUSTER = "bDC8Gy2QRtynCQ3fi7bZ3g"
 CHECKPOINT = "__cluster_metadata-0/00000000000000000000-0000000000.checkpoint"
