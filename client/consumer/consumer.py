@@ -6,6 +6,7 @@ This file has its settings, and opens and closes it. Each of its base classes ha
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from contextlib import AsyncExitStack
 from functools import partial
@@ -34,6 +35,8 @@ from barnabas.client.wrong_loop import TrioClient
 if TYPE_CHECKING:
     from barnabas.client.consumer.group_membership import GroupProtocol, Membership, RebalanceCallback
     from barnabas.client.groups.assignor import Assignor
+_NO_TOPIC: Final = re.compile("(?!)")
+"""Matches nothing. With `topics=[]` a consumer is a member that can commit, while `subscribe([])` leaves the group."""
 
 
 @checked_arguments
@@ -179,7 +182,7 @@ class Consumer(
             )
         )
         if topics is not None:
-            self.subscribe(topics)
+            self.subscribe(topics or _NO_TOPIC)
 
     def _make_membership(self, **settings: Any) -> Membership:
         from barnabas.client.consumer.group_membership import (  # noqa: PLC0415 - saves 20 ms at start

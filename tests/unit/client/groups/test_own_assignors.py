@@ -148,10 +148,20 @@ async def test_a_consumer_subscribes_or_assigns(autojump_clock, brokers):
 async def test_a_consumer_without_topics_stays_out_of_its_group_quietly(autojump_clock, brokers, caplog, protocol):
     async with (
         Cluster(ADDRESS, network=brokers.network) as cluster,
-        Consumer(cluster, group="g", topics=[], group_protocol=protocol, max_poll_interval=10) as consumer,
+        Consumer(cluster, group="g", group_protocol=protocol, max_poll_interval=10) as consumer,
     ):
+        consumer.subscribe([])
         await trio.sleep(60)
         assert (await consumer.read(), brokers.group.history, caplog.messages) == ([], [], [])
+
+
+async def test_a_consumer_with_an_empty_list_of_topics_is_a_member(autojump_clock, brokers):
+    async with (
+        Cluster(ADDRESS, network=brokers.network) as cluster,
+        Consumer(cluster, group="g", topics=[]) as consumer,
+    ):
+        await trio.sleep(60)
+        assert consumer.group_metadata[1].epoch > 0
 
 
 WORKER = {"group": "g", "protocol_type": "connect", "protocols": {"default": b""}, "assign": lambda *_: {}}
