@@ -12,7 +12,7 @@ from structlog import testing
 
 
 @contextmanager
-def capture_logs() -> Iterator[list[MutableMapping[str, Any]]]:
+def capture_logs(*, every_thread: bool = False) -> Iterator[list[MutableMapping[str, Any]]]:
     """As structlog's own, but only what this thread logs: others may have nodes that an earlier test has left.
 
     structlog's own also leaves structlog set up. Nodes that later tests embed would then print all their events.
@@ -20,7 +20,7 @@ def capture_logs() -> Iterator[list[MutableMapping[str, Any]]]:
     before, thread = structlog.is_configured(), get_ident()
 
     def of_this_thread(_logger: Any, _level: str, event: MutableMapping[str, Any]) -> MutableMapping[str, Any]:
-        if get_ident() != thread:
+        if not every_thread and get_ident() != thread:
             raise structlog.DropEvent
         return event
 

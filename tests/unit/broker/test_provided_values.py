@@ -127,7 +127,7 @@ async def test_a_careless_message_does_not_get_out(allowing, kind):
     changeable, wanted = broker(allowing, prepare), configs({NAME: "${env:OPEN}"})
     with pytest.raises(ValueError, match="the reason is left out") as failed:
         await changeable.check(wanted, [NAME])
-    with capture_logs() as events:
+    with capture_logs(every_thread=True) as events:
         changeable.configure(wanted)
     assert events
     assert "rekra" not in f"{failed.value} {events}"
@@ -195,7 +195,7 @@ def test_no_setting_of_the_file_shows_a_provided_value():
 def test_logs_and_failures_show_the_reference():
     Settings.of(PROVIDERS | {NAME: "${env:OPEN}"})
     assert str(NodeFailure("MARKER-TWO is no type")) == "${env:OPEN} is no type"
-    with capture_logs() as events:
+    with capture_logs(every_thread=True) as events:
         try:
             raise ValueError(SECRET)
         except ValueError as error:

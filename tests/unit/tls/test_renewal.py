@@ -71,7 +71,7 @@ async def test_an_unfit_file_is_not_taken(files, reason):
     node = listener(files.settings | BETWEEN_NODES)
     end = node.certificate_end
     renew(files.keystore, UNFIT[reason]())
-    with capture_logs() as events:
+    with capture_logs(every_thread=True) as events:
         assert await meet(node, user())
     assert node.certificate_end == end
     assert [reason in each["reason"] for each in events if each["event"] == "new certificate cannot be used"] == [True]

@@ -136,7 +136,7 @@ async def test_another_cluster_id_is_refused_even_if_nothing_may_be_formatted(tm
 async def test_first_users_that_come_too_late_are_named(tmp_path: Path) -> None:
     alice, bob = (f"SCRAM-SHA-256=[name={name},password=secret]" for name in ("alice", "bob"))
     await start(settings(tmp_path / "a", barnabas_first_users=alice))
-    with capture_logs() as lines:
+    with capture_logs(every_thread=True) as lines:
         await start(settings(tmp_path / "a", barnabas_first_users=alice))
         await start(settings(tmp_path / "a", barnabas_first_users=f"{alice},{bob}"))
     assert [line["reason"].rpartition("run: ")[2] for line in lines] == ["barnabas user set bob"]
