@@ -86,7 +86,8 @@ async def _describe_consumers(coordinator: Coordinator, group: str) -> GroupDesc
             raise
     else:
         found = modern.groups[0]  # there is only one, see above
-        if found.error_code != ErrorCode.GROUP_ID_NOT_FOUND:
+        # Kafka 3.9 announces the request even while the new protocol is off, and then refuses it for each group.
+        if found.error_code not in (ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION):
             check(found.error_code, f"group {group}", found.error_message)
             members = [_modern_member(member) for member in found.members]
             return GroupDescription(

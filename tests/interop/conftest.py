@@ -79,7 +79,11 @@ def kafka_of_one() -> Iterator[ApacheKafka]:
     """A controller and a broker of Apache Kafka that nobody stops."""
     if (lacking := apache_kafka.missing()) is not None:
         pytest.skip(lacking)
-    with apache_kafka.apache_kafka(brokers=1, controllers=1, overrides=queue_suite.OVERRIDES) as running:
+    state_topic = (
+        f"share.coordinator.state.topic.{name}=1" for name in ("replication.factor", "min.isr", "num.partitions")
+    )
+    overrides = (*queue_suite.OVERRIDES, *state_topic)
+    with apache_kafka.apache_kafka(brokers=1, controllers=1, overrides=overrides) as running:
         yield running
 
 

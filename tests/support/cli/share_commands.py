@@ -8,7 +8,8 @@ from tests.support.client.suite import unique
 def check_share_groups_are_consumed_seen_moved_and_deleted(barnabas):
     topic, group, other = barnabas.new_topic("jobs", 1), unique("workers"), unique("readers")
     barnabas("produce", topic, stdin=b"a\nb\nc\nd\n")
-    assert barnabas("consume", topic, "--queue", group, "--max-records", "1") == "a\n"
+    patient = ("--timeout", "180")  # the cluster may first have to create and load its topic for share state
+    assert barnabas("consume", topic, "--queue", group, "--max-records", "1", *patient) == "a\n"
 
     def has_lag(starts, lag):
         """Apache Kafka's stored start offset is one write behind."""
