@@ -44,7 +44,7 @@ class LocalShareStates:
         try:
             shard = self.coordinators.shard_at(self.partition_of(call.key))
         except WireError as error:
-            then(error)
+            then(error.with_traceback(None))  # callers keep it, and its frames would hold their connection in a cycle
         else:
             waiter = OnceWaiter(then, then)
             shard.submit(lambda machine, _, now_ms: machine.handle(call, waiter, now_ms), waiter)
