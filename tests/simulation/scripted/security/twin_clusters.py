@@ -20,6 +20,7 @@ from typing import Any, Final
 
 import trio
 
+from barnabas.client import BrokerError
 from barnabas.client.admin import Admin, NewTopic
 from barnabas.client.admin.acls import Acl, AclOperation, AclPattern, AclResource
 from barnabas.client.cluster import Cluster as ClientCluster
@@ -27,6 +28,7 @@ from barnabas.client.consumer import Consumer
 from barnabas.client.producer import Producer
 from barnabas.client.producer.transactions import ProducerFenced
 from barnabas.protocol.api_keys import ApiKey
+from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import Struct
 from barnabas.protocol.messages import request_class
 from barnabas.protocol.messages.describe_groups import DescribeGroupsRequest
@@ -146,6 +148,7 @@ class _Twin:
             for topic in ("open", *[hidden] * size):
                 await producer.send(topic, topic.encode(), partition=0, timestamp=1)
         stack.enter_context(suppress(ProducerFenced))  # the owner may take over the open transactional id
+        stack.push(self._owner_has_ended_transaction)
         for name, topic in (("open", f"marked-{hidden}"), (hidden, hidden)):
             writer = await stack.enter_async_context(
                 Producer(self._ops, transactional_id=name, transaction_timeout=900)
@@ -170,6 +173,11 @@ class _Twin:
         await self._settle()
         ids = image_of(self._broker).topics.ids
         self._ids = {ids["open"]: "open", ids[hidden]: "hidden", b"?" * 16: "unknown"}
+
+    def _owner_has_ended_transaction(self, _kind: object, error: BaseException | None, _traceback: object) -> bool:
+        """The owner may also end the open transaction, so that its writer cannot commit it."""
+        is_ended = isinstance(error, BrokerError) and error.code == ErrorCode.INVALID_TXN_STATE
+        return is_ended and error.what == "transaction open" and self._user == "owner"
 
     async def described(self) -> list[Any]:
         """The hidden group and transaction, as the operator sees them."""
