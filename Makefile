@@ -16,7 +16,7 @@ SIDE_BY_SIDE = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -q -n $(or $(WOR
 .PHONY: run test test-long test-proofs proofs lint mutants interop hosts bench format docs messages check clean
 
 run: $(VENV)/installed
-	$(BIN)/barnabas dev
+	$(BIN)/barnabas dev --console
 
 # SOAK=60 lets the tests that kill brokers, clients and schema registries go on for this many seconds. These are
 # test_transactions.py and test_registry_kill.py in tests/cluster, and test_client_transactions.py in tests/interop.
@@ -148,7 +148,7 @@ $(VENV)/bin/python:
 	$(PYTHON) -m venv $(VENV)
 
 $(VENV)/installed: $(BUILT_FROM) | $(VENV)/bin/python
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable .
+	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '.[console]'
 	$(COMPILE)
 	touch $@
 

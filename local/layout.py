@@ -21,10 +21,12 @@ from barnabas.local.secure.access import ClientAccess
 from barnabas.local.secure.protection import client_listeners, local_protection
 from barnabas.local.services import SERVICES
 from barnabas.local.services.service import Service, Site
+from barnabas.local.services.sql import STATE_FOLDER
 from barnabas.protocol.types import parse_uuid, uuid_text
 
 SECURITY_FOLDER = "secure"
 BUCKET_FOLDER = "remote-storage"
+BUCKET_SETTING = "barnabas.remote.storage.url"
 DEFAULT_NAME = ".barnabas"
 HOST = "127.0.0.1"
 CONTROLLER_OFFSET = 100
@@ -75,6 +77,15 @@ class NodeSpec:
     def log_file(self) -> Path:
         return self.directory / f"{self.name}.log"
 
+    @property
+    def enrolled_file(self) -> Path:
+        """It exists once this run has created the service's user."""
+        return self.directory / "enrolled"
+
+    def is_called(self, name: str) -> bool:
+        """A service also goes by its name or role alone."""
+        return name in (str(self.id), self.name) or (self.service is not None and self.service.is_called(name))
+
 
 @dataclass(frozen=True, slots=True)
 class Identity:
@@ -94,6 +105,7 @@ class Layout:
     brokers: int = 3
     base_port: int = 9092
     overrides: tuple[str, ...] = ()
+    """`NAME=VALUE` for every node, or `SERVICE:NAME=VALUE` for one service."""
     secure: bool = False
     """Whether all connections are encrypted, and clients log in with a password."""
     host: str | None = None
@@ -102,6 +114,8 @@ class Layout:
     """The names of the services that run beside the cluster."""
     tiered: bool = False
     """Whether topics can be tiered, to a folder in the directory."""
+    least_permissions: bool = False
+    """Whether the services' users may use only their own topics and groups."""
     nodes: tuple[NodeSpec, ...] = field(init=False)
     """The controllers, then the brokers."""
 
@@ -118,9 +132,35 @@ class Layout:
             raise LayoutError(f"base port {self.base_port} does not leave room for ports up to base port + {highest}")
         if self.host is not None and (self.secure or self.brokers > CONTROLLER_OFFSET - HOST_OFFSET):
             raise LayoutError("--host needs a cluster without --secure, and of at most 50 brokers")
+        if self.least_permissions and not self.secure:
+            raise LayoutError("--least-permissions needs --secure")
+        self._check_overrides()
         specs = [self._spec("controller", i) for i in range(self.controllers)]
         specs += [self._spec("broker", i) for i in range(self.brokers)]
         object.__setattr__(self, "nodes", tuple(specs))
+
+    def _check_overrides(self) -> None:
+        for override in self.overrides:
+            if (target := _target_of(override)) is None:
+                continue
+            named = override.partition("=")[0]
+            service = next((each for each in SERVICES.values() if each.is_called(target)), None)
+            if service is None:
+                raise LayoutError(f"--override {named}: there is no service {target!r}, only {', '.join(SERVICES)}")
+            if service.name not in self.services:
+                raise LayoutError(f"--override {named}: it needs --with {service.name}, or --all")
+            if named.partition(":")[2].strip() in ("listeners", "http.listener"):
+                raise LayoutError(f"--override {named}: --base-port chooses the ports of the services")
+
+    @property
+    def node_overrides(self) -> tuple[str, ...]:
+        """The overrides for brokers and controllers."""
+        return tuple(each for each in self.overrides if _target_of(each) is None)
+
+    def settings_for(self, service: Service) -> dict[str, str]:
+        """The overrides for one service, by name."""
+        own = (each.partition(":")[2] for each in self.overrides if service.is_called(_target_of(each) or ""))
+        return {name.strip(): value.strip() for name, _, value in (each.partition("=") for each in own)}
 
     def _spec(self, role: str, index: int) -> NodeSpec:
         offset = CONTROLLER_OFFSET if role == "controller" else 0
@@ -148,14 +188,14 @@ class Layout:
     def to_json(self) -> str:
         """The layout as an argument for another process."""
         shape = [self.controllers, self.brokers, self.base_port, self.overrides, self.secure, self.host, self.services]
-        return json.dumps([str(self.directory), *shape, self.tiered])
+        return json.dumps([str(self.directory), *shape, self.tiered, self.least_permissions])
 
     @classmethod
     def from_json(cls, text: str) -> Layout:
         """The reverse of `to_json`."""
-        directory, controllers, brokers, base_port, overrides, secure, host, services, tiered = json.loads(text)
+        directory, controllers, brokers, base_port, overrides, secure, host, services, *flags = json.loads(text)
         return cls(
-            Path(directory), controllers, brokers, base_port, tuple(overrides), secure, host, tuple(services), tiered
+            Path(directory), controllers, brokers, base_port, tuple(overrides), secure, host, tuple(services), *flags
         )
 
     def of(self, role: str) -> list[NodeSpec]:
@@ -189,7 +229,16 @@ class Layout:
             lines.append(f"{service.url_setting}={self.url(service)}")
             if (host := self._host_of(service)) is not None:
                 lines.append(f"from elsewhere: {service.url_setting}={self.url(service, host)}")
+        if self.bucket_url is not None:
+            lines.append(f"{BUCKET_SETTING}={self.bucket_url}")
         return lines
+
+    @property
+    def bucket_url(self) -> str | None:
+        """Where tiered topics keep their old records, unless an override names another bucket."""
+        is_replaced = any(each.startswith(BUCKET_SETTING) for each in self.overrides)
+        has_folder = self.tiered or _has_bucket(self.directory)
+        return (self.directory.absolute() / BUCKET_FOLDER).as_uri() if has_folder and not is_replaced else None
 
     def _host_of(self, service: Service) -> str | None:
         return self.host if service.is_for_clients else None
@@ -275,6 +324,7 @@ class Layout:
             settings = service.settings(site)
             node.directory.mkdir(mode=0o700, exist_ok=True)
             _write_settings(node, {**settings, "http.listener": node.http})
+            node.enrolled_file.unlink(missing_ok=True)
             node.config_file.chmod(0o600)  # in a secure cluster, the settings contain a password
 
     def remember(self, new_uuid: Callable[[], bytes]) -> Identity:
@@ -312,6 +362,7 @@ class Layout:
         layout = Layout(self.directory, was["controllers"], was["brokers"], was["base_port"])
         for node in (*layout.nodes, *map(layout._service_spec, SERVICES.values())):
             shutil.rmtree(node.directory, ignore_errors=True)
+        shutil.rmtree(self.directory / STATE_FOLDER, ignore_errors=True)
         if _has_bucket(self.directory):
             shutil.rmtree(self.directory / BUCKET_FOLDER)
         self.cluster_file.unlink(missing_ok=True)
@@ -349,7 +400,14 @@ class Layout:
         ]
         cluster: dict[str, object] = {"bootstrap": self.bootstrap, "secure": self.secure, "nodes": nodes}
         cluster |= {service.url_setting: self.url(service) for service in self._services}
+        if self.bucket_url is not None:
+            cluster[BUCKET_SETTING] = self.bucket_url
         write_whole(self.cluster_file, json.dumps(cluster, indent=1) + "\n")
+
+
+def _target_of(override: str) -> str | None:
+    name, equals, _ = override.partition("=")
+    return name.partition(":")[0] if equals and ":" in name else None
 
 
 def bucket_settings(directory: Path, tiered: bool) -> dict[str, str]:
@@ -360,7 +418,7 @@ def bucket_settings(directory: Path, tiered: bool) -> dict[str, str]:
         return {}
     (directory / BUCKET_FOLDER / _BUCKETS_MARK).mkdir(parents=True, exist_ok=True)
     return {
-        "barnabas.remote.storage.url": (directory.absolute() / BUCKET_FOLDER).as_uri(),
+        BUCKET_SETTING: (directory.absolute() / BUCKET_FOLDER).as_uri(),
         "remote.log.manager.task.interval.ms": "1000",
     }
 

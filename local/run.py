@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import os
 import shutil
+import sys
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from importlib.util import find_spec
 from typing import TYPE_CHECKING, Literal
 
 from barnabas.local.delay import Delay
@@ -22,6 +24,8 @@ from barnabas.net.descriptors import raise_limit
 from barnabas.protocol.types import random_uuid
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
 from barnabas.server.failure import NodeFailure
+from barnabas.server.process import EXIT_FAILED
+from barnabas.server.settings.roles import Role
 from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.format import format_directory
 from barnabas.storage.disk.checkpoint import META_PROPERTIES
@@ -46,19 +50,20 @@ def run(
         SettingsError: an override is a mistake.
         NodeDidNotStart: a node exited before all were ready.
     """
+    _check_extras(layout)
     raise_limit()
     make_directory(layout.directory)
     screen = screen or Screen()
-    supervisor = Supervisor(layout, partial(_run_child, layout.overrides), restart=restart, report=screen.report)
+    supervisor = Supervisor(layout, partial(_run_child, layout), restart=restart, report=screen.report)
     with supervisor.opened(has_owner=owner != "nobody"):
         if fresh:
             layout.forget()
         is_new, missing = not layout.identity_file.exists(), layout.missing()
         try:
             for_clients = prepare(layout)
-            preload()
             for name in layout.services:
                 SERVICES[name].program()  # imports it once, before the processes are forked
+            preload()
             with screen.opened():
                 delay = Delay(screen.explain)
 
@@ -73,6 +78,17 @@ def run(
             raise
         if owner == "of the directory too" and supervisor.is_abandoned:
             shutil.rmtree(layout.directory, ignore_errors=True)
+
+
+def _check_extras(layout: Layout) -> None:
+    """One line, whose command installs all that is missing."""
+    missing = {name: advice for name in layout.services if (advice := SERVICES[name].missing_extra())}
+    if layout.secure and find_spec("cryptography") is None:
+        missing["--secure"] = "certificates are made with another package: pip install cryptography"
+    if len(missing) > 1:
+        raise LayoutError(f"{', '.join(missing)} need extras: pip install 'barnabas[all]'")
+    if missing:
+        raise LayoutError(*missing.values())
 
 
 def prepare(layout: Layout) -> Sequence[str]:
@@ -102,7 +118,7 @@ def prepare(layout: Layout) -> Sequence[str]:
     def format_node(node: NodeSpec) -> None:
         try:
             format_directory(
-                Settings.load(node.config_file, overrides=layout.overrides),
+                Settings.load(node.config_file, overrides=layout.node_overrides),
                 cluster_id=identity.cluster_id,
                 new_uuid=partial(random_uuid, os.urandom),
                 initial_controllers=voters if node.role == "controller" else None,
@@ -149,7 +165,17 @@ def _look_for_lost_voters(layout: Layout) -> None:
             )
 
 
-def _run_child(overrides: tuple[str, ...], node: NodeSpec, channel: int) -> int:
-    if node.service is not None:
-        return node.service.program()(node.config_file, (), channel=channel)
-    return run_node("broker" if node.role == "broker" else "controller", node.config_file, overrides, channel=channel)
+def _run_child(layout: Layout, node: NodeSpec, channel: int) -> int:
+    if node.service is None:
+        role: Role = "broker" if node.role == "broker" else "controller"
+        return run_node(role, node.config_file, layout.node_overrides, channel=channel)
+    if layout.secure:
+        from barnabas.local.services.enrolment import enrol  # noqa: PLC0415 - needs the extra `security`
+
+        try:
+            enrol(layout, node, node.service)
+        except LayoutError as error:
+            print(error, file=sys.stderr)
+            return EXIT_FAILED
+    overrides = tuple(f"{name}={value}" for name, value in layout.settings_for(node.service).items())
+    return node.service.program()(node.config_file, overrides, channel=channel)

@@ -20,14 +20,16 @@ from pathlib import Path
 
 from barnabas.local import control
 from barnabas.local.errors import NodeDidNotStart
-from barnabas.local.layout import Layout
+from barnabas.local.layout import Layout, NodeSpec
 from barnabas.local.ownership import hold
 from barnabas.local.probe import probe_statuses
 from barnabas.local.processes import SIGNALS, Node, NodeMain, fork
 
-# Ctrl-C stops everything within 5 s. Brokers get the first part of that time, controllers the second, SIGKILL the rest.
+# Ctrl-C stops the nodes within 5 s. Brokers get the first part of that time, controllers the second, SIGKILL the rest.
 BROKER_STOP_SECONDS = 2.5
 STOP_SECONDS = 4.0
+# Services stop before that, because they need the brokers to commit their work and leave their groups.
+SERVICE_STOP_SECONDS = 5.0
 # A node that keeps dying is restarted after longer and longer pauses.
 FIRST_RESTART_PAUSE = 0.5
 LONGEST_RESTART_PAUSE = 30.0
@@ -279,24 +281,26 @@ class Supervisor:
     # Stopping
 
     def _stop_all(self, refresh: Callable[[], float | None]) -> None:
-        """SIGTERM to services and brokers, then to controllers, then SIGKILL. A second Ctrl-C kills at once."""
+        """SIGTERM to services, brokers and controllers in turn, then SIGKILL. A second Ctrl-C kills at once."""
         self._stopping = True
         self._stop_signals = max(self._stop_signals, 1)
-        began = time.monotonic()
         for node in self.nodes.values():
             node.signal(signal.SIGCONT)
-        for controllers, seconds in ((False, BROKER_STOP_SECONDS), (True, STOP_SECONDS)):
-            for node in self.nodes.values():
-                if (node.spec.role == "controller") == controllers and node.pid is not None:
-                    self._ask_to_stop(node)
-            while self._stop_signals < 2 and any(node.pid and node.asked_to_stop for node in self.nodes.values()):
-                left = began + seconds - time.monotonic()
-                if left <= 0:
-                    break
-                within = refresh()
-                self._poll(left if within is None else min(left, within))
+        self._stop(self.layout.service_nodes, time.monotonic() + SERVICE_STOP_SECONDS, refresh)
+        began = time.monotonic()
+        self._stop(self.layout.of("broker"), began + BROKER_STOP_SECONDS, refresh)
+        self._stop(self.layout.nodes, began + STOP_SECONDS, refresh)
         self._kill_the_rest()
         refresh()
+
+    def _stop(self, specs: Sequence[NodeSpec], deadline: float, refresh: Callable[[], float | None]) -> None:
+        nodes = [self.nodes[spec.id] for spec in specs]
+        for node in nodes:
+            if node.pid is not None:
+                self._ask_to_stop(node)
+        while self._stop_signals < 2 and any(node.pid for node in nodes) and (left := deadline - time.monotonic()) > 0:
+            within = refresh()
+            self._poll(left if within is None else min(left, within))
 
     def _ask_to_stop(self, node: Node) -> None:
         """Send SIGTERM, unless it was sent before. A second SIGTERM would make the node exit at once."""
@@ -333,7 +337,7 @@ class Supervisor:
             self._stop_signals = max(self._stop_signals, 1)
             _answer(connection, {"done": "all nodes stop"})
             return
-        node = next((n for n in self.nodes.values() if name in (str(n.spec.id), n.name)), None)
+        node = next((n for n in self.nodes.values() if n.spec.is_called(name)), None)
         if node is None:
             known = ", ".join(n.name for n in self.nodes.values())
             raise control.ControlError(f"no node {name!r} here; there are {known}")

@@ -45,7 +45,8 @@ class App:
 
     Args:
         name: the consumer group's name, and the beginning of the internal topics' names.
-        bootstrap: the addresses of some brokers.
+        bootstrap: the addresses of some brokers. By default 127.0.0.1:9092, but `barnabas streams run` prefers
+            the cluster that `barnabas dev` runs in the current directory.
         on_undecodable: the policy for a record whose key, value or timestamp cannot be read.
         on_error: the policy for a record on which your code raises an exception.
         on_late: the policy for a record that belongs in a closed window.
@@ -57,7 +58,7 @@ class App:
     def __init__(
         self,
         name: str,
-        bootstrap: str | Iterable[str] = "127.0.0.1:9092",
+        bootstrap: str | Iterable[str] | None = None,
         *,
         on_undecodable: Policy = "stop",
         on_error: Policy = "stop",
@@ -68,7 +69,8 @@ class App:
     ) -> None:
         self._graph: Final = Graph(name)
         self.name: Final = name
-        self.bootstrap = bootstrap
+        self.bootstrap = "127.0.0.1:9092" if bootstrap is None else bootstrap
+        self.names_cluster: Final = bootstrap is not None
         self.policies: Final = Policies(on_undecodable, on_error, on_late, on_null)
         self.retired: Final = frozenset([retired] if isinstance(retired, str) else retired)
         self.settings, self.security = split_options(options)

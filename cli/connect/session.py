@@ -13,15 +13,11 @@ from typing import Annotated, Final, TypeVar
 
 import typer
 
-from barnabas.cli.connection.access import read_client_properties
+from barnabas.cli.connection.local_services import local_service
 from barnabas.cli.connection.session import in_trio
 from barnabas.cli.failures import CommandError
 from barnabas.client.security import SecuritySettings
 from barnabas.connect.client import DEFAULT_URL, ConnectClient, NoWorkerAvailable, WorkerError
-from barnabas.local.control import ControlError, cluster_of
-from barnabas.local.layout import DEFAULT_NAME, SECURITY_FOLDER
-from barnabas.local.secure.access import CLIENT_FILE
-from barnabas.local.secure.protection import AUTHORITY_FILE
 
 T = TypeVar("T")
 _VARIABLE: Final = "BARNABAS_CONNECT_URL"
@@ -54,16 +50,5 @@ def with_worker(url: str | None, authority: Path | None, work: Callable[[Connect
 
 
 def _of_development_cluster() -> ConnectClient | None:
-    directory = Path(DEFAULT_NAME)
-    try:
-        cluster = cluster_of(directory)
-    except ControlError:
-        return None
-    if "connect.url" not in cluster:
-        return None
-    if not cluster["secure"]:
-        return ConnectClient(cluster["connect.url"])
-    file = directory / SECURITY_FOLDER / CLIENT_FILE
-    user = read_client_properties(file).security or {}
-    login = f"{user.get('sasl_username')}:{user.get('sasl_password')}"
-    return ConnectClient(cluster["connect.url"], login=login, tls={"ssl_cafile": str(file.with_name(AUTHORITY_FILE))})
+    found = local_service("connect.url")
+    return None if found is None else ConnectClient(found.url, login=found.login, tls=found.tls)

@@ -13,6 +13,7 @@ import typer
 from barnabas.cli import without_typer
 from barnabas.cli.arguments.aliases import Verb
 from barnabas.cli.dev.background import run_on
+from barnabas.cli.terminal.output import show_json
 from barnabas.cli.terminal.wrapping import say
 from barnabas.local import control
 from barnabas.local.control import cluster_of, nodes_of
@@ -29,6 +30,8 @@ if TYPE_CHECKING:
 
 DEFAULT_DIRECTORY = Path(DEFAULT_NAME)
 _LOOK_SECONDS: Final = 0.05
+_STATUS_SECONDS: Final = 2.0
+"""A busy node answers late, and a paused one never."""
 
 app = typer.Typer(
     help="Run a whole cluster on this machine, with a process for each node.",
@@ -44,17 +47,25 @@ Directory = Annotated[Path, typer.Option("--dir", metavar="DIR", help="The clust
 def dev(
     context: typer.Context,
     directory: Directory = DEFAULT_DIRECTORY,
+    everything: Annotated[
+        bool, typer.Option("--all", help="Also run the registry, Connect, SQL and the console, with tiered storage.")
+    ] = False,
     controllers: Annotated[int, typer.Option(metavar="NUMBER", help="How many controllers.")] = 3,
     brokers: Annotated[int, typer.Option(metavar="NUMBER", help="How many brokers.")] = 3,
     base_port: Annotated[
         int, typer.Option(metavar="NUMBER", help="The first broker's port. Controller ports start 100 higher.")
     ] = 9092,
     override: Annotated[
-        list[str] | None, typer.Option(metavar="NAME=VALUE", help="A setting for every node, by Kafka's name.")
+        list[str] | None,
+        typer.Option(metavar="NAME=VALUE", help="A setting for every node, by Kafka's name. Or SERVICE:NAME=VALUE."),
     ] = None,
     restart: Annotated[bool, typer.Option("--restart", help="Restart nodes that die.")] = False,
     secure: Annotated[
         bool, typer.Option("--secure", help="Encrypt all connections, and require a password from clients.")
+    ] = False,
+    least_permissions: Annotated[
+        bool,
+        typer.Option("--least-permissions", help="With --secure: Connect and SQL need ACLs from you for your topics."),
     ] = False,
     host: Annotated[
         str | None,
@@ -86,10 +97,10 @@ def dev(
         context.default_map = {context.invoked_subcommand: {"directory": directory}}  # `dev --dir DIR stop`
         return
     flags = {"schema-registry": schema_registry, "console": console, "connect": connect, "sql": sql}
-    names = (*(services or ()), *(name for name, is_on in flags.items() if is_on))
+    names = (*(services or ()), *(name for name, is_on in flags.items() if is_on or everything))
     try:
         shape = (controllers, brokers, base_port, tuple(override or ()), secure, host, names)
-        layout = Layout(directory.absolute(), *shape, tiered=tiered)
+        layout = Layout(directory.absolute(), *shape, tiered=tiered or everything, least_permissions=least_permissions)
     except LayoutError as error:
         say(f"barnabas dev: {error}", err=True)
         raise typer.Exit(1) from None
@@ -102,7 +113,7 @@ def dev(
 
 def _command(action: str, what: str) -> None:
     def command(
-        node: Annotated[str, typer.Argument(help="The node's id, or its name as in `broker-1`.")],
+        node: Annotated[str, typer.Argument(help="The node's id, or its name as in `broker-1` or `connect`.")],
         directory: Directory = DEFAULT_DIRECTORY,
     ) -> None:
         _act(action, node, directory)
@@ -119,22 +130,35 @@ def _act(action: str, node: str, directory: Path) -> None:
 
 
 @app.command(cls=Verb)
-def status(directory: Directory = DEFAULT_DIRECTORY) -> None:
-    """Show the nodes of a cluster that runs on this machine. Exits with 1 if no cluster is running."""
+def status(
+    directory: Directory = DEFAULT_DIRECTORY,
+    as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
+) -> None:
+    """Show the nodes and services that run on this machine. Exits with 1 if no cluster is running."""
     if not control.somebody_listens(directory):
         say(f"no `barnabas dev` runs on {directory.absolute()}{other_directories(directory)}", err=True)
         raise typer.Exit(1)
-    nodes = nodes_of(directory)
-    statuses = probe_statuses(int(node["http"].rpartition(":")[2]) for node in nodes)
-    for node in nodes:
-        found = statuses.get(int(node["http"].rpartition(":")[2])) or {}
-        state = "not running" if node["pid"] is None else "ready" if found.get("ready") else "not ready"
-        say(f"{node['role']}-{node['id']}  {node['listener']}  pid {node['pid'] or '-'}  {state}")
+    with _errors_of("status"):
+        cluster = cluster_of(directory)
+    nodes = {int(node["http"].rpartition(":")[2]): node for node in cluster["nodes"]}
+    statuses = probe_statuses((port for port, node in nodes.items() if node["pid"]), _STATUS_SECONDS)
+    for port, node in nodes.items():
+        is_ready = statuses.get(port, {}).get("ready")
+        node["name"] = f"{node['role']}-{node['id']}"
+        node["state"] = "not running" if node["pid"] is None else "ready" if is_ready else "not ready"
+    if as_json:
+        show_json({"ready": all(node["state"] == "ready" for node in nodes.values()), **cluster})
+        return
+    urls = {service.role: cluster.get(service.url_setting) for service in SERVICES.values()}
+    for node in nodes.values():
+        say(f"{node['name']}  {urls.get(node['role']) or node['listener']}  pid {node['pid'] or '-'}  {node['state']}")
 
 
 @app.command(cls=Verb)
 def stop(
-    node: Annotated[str | None, typer.Argument(help="The node's id, or its name as in `broker-1`.")] = None,
+    node: Annotated[
+        str | None, typer.Argument(help="The node's id, or its name as in `broker-1` or `connect`.")
+    ] = None,
     everything: Annotated[bool, typer.Option("--all", help="Stop the whole cluster, and `barnabas dev`.")] = False,
     directory: Directory = DEFAULT_DIRECTORY,
 ) -> None:

@@ -12,17 +12,15 @@ from typing import Any, Final, TypeVar
 
 import trio
 
-from barnabas.cli.connection.access import DEFAULT_BOOTSTRAP, Access, read_client_properties
-from barnabas.cli.connection.local_cluster import find_local_cluster
+from barnabas.cli.connection.access import Access, read_client_properties
+from barnabas.cli.connection.local_cluster import cluster_here, local_cluster_at
+from barnabas.cli.connection.local_services import local_service
 from barnabas.cli.connection.session import in_trio
 from barnabas.cli.schema.options import DEFAULT_URL
 from barnabas.cli.schema.options import Registry as Registry
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.properties.security import security_settings
 from barnabas.client.schemas.rest import SchemaRegistry
-from barnabas.local.control import ControlError, cluster_of
-from barnabas.local.layout import DEFAULT_NAME, SECURITY_FOLDER
-from barnabas.local.secure.access import CLIENT_FILE
 
 T = TypeVar("T")
 _URL: Final = "schema.registry.url"
@@ -62,7 +60,7 @@ def registry_settings(url: str | None, access: Access) -> dict[str, Any]:
     """The arguments for `SchemaRegistry`."""
     given = access.registry
     if url is None and _URL not in given:
-        given = {**given, **_development_cluster()}
+        given = {**given, **_development_cluster(access)}
     url = url or given.get(_URL) or DEFAULT_URL
     found: dict[str, Any] = {"url": url}
     if (user := _user(given, access)) is not None:
@@ -75,12 +73,9 @@ def registry_settings(url: str | None, access: Access) -> dict[str, Any]:
 
 def known_registry(url: str | None, access: Access) -> dict[str, Any] | None:
     """The same without a guess. The registry of `barnabas dev` belongs only to its own cluster."""
-    found = registry_settings(url, access)
-    if url is None and _URL not in access.registry:
-        local = None if found["url"] == DEFAULT_URL else find_local_cluster(DEFAULT_BOOTSTRAP)
-        if local is None or not set(local.bootstrap.split(",")) & set(access.bootstrap.split(",")):
-            return None
-    return found
+    if url is None and _URL not in access.registry and local_service(_URL, access) is None:
+        return None
+    return registry_settings(url, access)
 
 
 def _user(given: Mapping[str, str], access: Access) -> str | None:
@@ -90,13 +85,11 @@ def _user(given: Mapping[str, str], access: Access) -> str | None:
     return given.get(_USER) or given.get(f"schema.registry.{_USER}")
 
 
-def _development_cluster() -> Mapping[str, str]:
+def _development_cluster(access: Access) -> Mapping[str, str]:
     """The client settings for the registry of the development cluster in this directory, if there is one."""
-    directory = Path(DEFAULT_NAME)
-    try:
-        cluster = cluster_of(directory)
-    except ControlError:
+    cluster = local_cluster_at(access.bootstrap) or cluster_here()
+    if cluster is None or _URL not in cluster.urls:
         return {}
-    if _URL in cluster and cluster["secure"]:
-        return read_client_properties(directory / SECURITY_FOLDER / CLIENT_FILE).registry or {}
-    return {_URL: cluster[_URL]} if _URL in cluster else {}
+    if cluster.client_file is None:
+        return {_URL: cluster.urls[_URL]}
+    return read_client_properties(cluster.client_file).registry or {}

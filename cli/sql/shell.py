@@ -13,15 +13,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from barnabas.cli.connection.access import Access, Asked, resolve
+from barnabas.cli.connection.local_services import local_service
 from barnabas.cli.connection.session import in_trio
 from barnabas.cli.failures import UsageError
 from barnabas.cli.terminal.streams import write_stdout
 from barnabas.cli.terminal.wrapping import width_of
 from barnabas.client.security import SecuritySettings
 from barnabas.client.text_files import UnreadableText, decode_text
-from barnabas.local.control import ControlError, cluster_of
-from barnabas.local.layout import DEFAULT_NAME, SECURITY_FOLDER
-from barnabas.local.secure.protection import AUTHORITY_FILE
 from barnabas.server.logging import set_up_embedded
 from barnabas.sql.client import SqlClient
 from barnabas.sql.shell import program
@@ -68,18 +66,10 @@ def _standard_input() -> str:
 
 def _of_development_cluster(access: Access) -> SqlClient | None:
     """None also if a variable or a default profile has chosen another cluster."""
-    directory = Path(DEFAULT_NAME)
-    try:
-        cluster = cluster_of(directory)
-    except ControlError:
+    if (found := local_service("sql.url", access)) is None:
         return None
-    if "sql.url" not in cluster or cluster["bootstrap"] != access.bootstrap:
-        return None
-    if not cluster["secure"]:
-        return SqlClient(cluster["sql.url"])
     login = f"{access.security.get('sasl_username', '')}:{access.security.get('sasl_password', '')}"
-    tls: SecuritySettings = {"ssl_cafile": str(directory / SECURITY_FOLDER / AUTHORITY_FILE)}
-    return SqlClient(cluster["sql.url"], login=login, tls=tls)
+    return SqlClient(found.url, login=found.login and login, tls=found.tls)
 
 
 def _in_this_process(access: Access, registry: str | None) -> AbstractAsyncContextManager[Backend]:

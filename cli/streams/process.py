@@ -15,7 +15,8 @@ from typing import Any, Literal
 import msgspec
 from msgspec.structs import replace
 
-from barnabas.cli.connection.access import Asked, resolve
+from barnabas.cli.connection.access import DEFAULT_BOOTSTRAP, Asked, read_client_properties, resolve
+from barnabas.cli.connection.local_cluster import find_local_cluster, local_cluster_at
 from barnabas.cli.ending import run_to_end
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.net.addresses import host_port_text, parse_host_port
@@ -49,6 +50,8 @@ def load(launch: Launch) -> tuple[App, Literal["trio", "asyncio"]]:
     if launch.cluster != Asked():
         access = resolve(launch.cluster)
         app.bootstrap, app.security = access.bootstrap, access.security or app.security
+    else:
+        _use_development_cluster(app)
     app.settings = replace(
         app.settings,
         state_dir=os.fspath(launch.state_dir or app.settings.state_dir),
@@ -68,6 +71,16 @@ def run_here(launch: Launch) -> None:
         if isinstance(error, RecordError) and error.__cause__ is not None:
             traceback.print_exception(error.__cause__)
         raise CommandError(str(error)) from None
+
+
+def _use_development_cluster(app: App) -> None:
+    """Only if the application names that cluster, or none. Its own security settings come first."""
+    brokers = app.bootstrap if isinstance(app.bootstrap, str) else ",".join(app.bootstrap)
+    is_open = not app.names_cluster and brokers == DEFAULT_BOOTSTRAP
+    local = find_local_cluster(DEFAULT_BOOTSTRAP) if is_open else local_cluster_at(brokers)
+    app.bootstrap = brokers if local is None else local.bootstrap
+    if local is not None and local.client_file is not None and not app.security:
+        app.security = read_client_properties(local.client_file).security or {}
 
 
 def _find(target: str) -> App:

@@ -41,9 +41,9 @@ async def create_acls(cluster: Cluster, acls: Iterable[Acl]) -> dict[Acl, Broker
     }
 
 
-async def describe_acls(cluster: Cluster, wanted: AclFilter) -> list[Acl]:
+async def describe_acls(cluster: Cluster, wanted: AclFilter, *, broker: int | None = None) -> list[Acl]:
     """Raises BrokerError if the cluster refuses the request."""
-    response = await cluster.ask(DescribeAclsRequest(**_filter(wanted)), DescribeAclsResponse)
+    response = await cluster.ask(DescribeAclsRequest(**_filter(wanted)), DescribeAclsResponse, broker=broker)
     check(response.error_code, "the ACLs", response.error_message)
     return [_acl(resource, description) for resource in response.resources for description in resource.acls]
 

@@ -25,7 +25,7 @@ from barnabas.connect.runtime.builtin import Kind
 from barnabas.connect.runtime.common_settings import CommonSettings, SinkSettings, SourceSettings
 from barnabas.connect.runtime.overrides import overridden
 from barnabas.connect.runtime.plugins import CONNECTORS, PluginError, Plugins
-from barnabas.connect.runtime.settings import LENDS_LOGIN, WorkerSettings
+from barnabas.connect.runtime.settings import LENDS_LOGIN, REGISTRY_URL, WorkerSettings
 
 SHARE: Final = "task.share"
 """The one setting that a task's configuration adds to its connector's: its share of the work, as JSON."""
@@ -169,6 +169,9 @@ class Reading:
             # A connector that changes a setting could send the worker's secrets to an address of its choice.
             kept = [each for each in kind.definitions() if given and each.secret]
             inherited = {key: value for key, value in of_default.items() if not any(each.covers(key) for each in kept)}
+        if any(each.name == REGISTRY_URL for each in kind.definitions()):
+            lent = self._worker.registry_for(inherited | given)
+            inherited = {key: value for key, value in lent.items() if kind.has(key)} | inherited
         return self._part(
             plugin, f"{name}.", inherited | given, listed=bool(named), trusted=inherited.keys() - given.keys()
         )

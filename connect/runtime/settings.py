@@ -15,6 +15,10 @@ from barnabas.server.settings.config_providers import ConfigProviders
 DENIED_PATHS: Final = "barnabas.connect.denied.paths"
 LENDS_LOGIN: Final = "barnabas.connect.lend.cloud.login"
 _JSON: Final = "org.apache.kafka.connect.json.JsonConverter"
+_REGISTRY: Final = "schema.registry."
+_OF_REGISTRY_TRUST: Final = ("url", "ssl.truststore.location", "ssl.truststore.password")
+_OF_REGISTRY_LOGIN: Final = ("basic.auth.user.info", "ssl.keystore.location", "ssl.keystore.password")
+REGISTRY_URL: Final = f"{_REGISTRY}url"
 _POLICIES: Final = ("All", "Allowlist", "Principal", "None")
 
 
@@ -42,6 +46,11 @@ class WorkerSettings(ClientSettings):
     of_key_converter: dict[str, str] = setting("Its settings.", default={}, name="key.converter", secret=True)
     of_value_converter: dict[str, str] = setting("Its settings.", default={}, name="value.converter", secret=True)
     of_header_converter: dict[str, str] = setting("Its settings.", default={}, name="header.converter", secret=True)
+    schema_registry: dict[str, str] = setting(
+        "The registry for converters that name no other: `url`, `basic.auth.user.info` and `ssl.*`.",
+        default={},
+        secret=True,
+    )
 
     producer: dict[str, str] = setting("Settings for the producers of tasks.", default={}, secret=True)
     consumer: dict[str, str] = setting("Settings for the consumers of tasks.", default={}, secret=True)
@@ -93,6 +102,14 @@ class WorkerSettings(ClientSettings):
         self.providers()
         for role, kind in CLIENTS.items():
             kind.parse_under(f"{role}.", self.of_client(role))
+        known = (*_OF_REGISTRY_TRUST, *_OF_REGISTRY_LOGIN)
+        for name in self.schema_registry:
+            if name not in known:
+                raise SettingError(_REGISTRY + name, f"after {_REGISTRY} comes one of {', '.join(known)}")
+            if not self.schema_registry.get("url"):
+                raise SettingError(_REGISTRY + name, f"it needs {REGISTRY_URL}")
+        if "@" in self.schema_registry.get("url", ""):
+            raise SettingError(REGISTRY_URL, f"the login belongs in {_REGISTRY}basic.auth.user.info")
         if self.override_policy not in _POLICIES:
             raise SettingError("connector.client.config.override.policy", f"choose from {', '.join(_POLICIES)}")
         if self.exactly_once and not (self.group_id and self.offset_storage_topic):
@@ -139,6 +156,19 @@ class WorkerSettings(ClientSettings):
     def converter(self, role: str) -> tuple[str, Mapping[str, str]]:
         """The class and the settings of the converter for "key", "value" or "header"."""
         return getattr(self, f"{role}_converter"), getattr(self, f"of_{role}_converter")
+
+    def registry_for(self, converter: Mapping[str, str]) -> dict[str, str]:
+        """What a converter with these settings gets of the worker's registry. The login goes to no other address, and
+        to no converter that connects in its own way.
+        """
+        url = self.schema_registry.get("url")
+        if converter.get(REGISTRY_URL, url) != url:
+            return {}
+        own = [name.removeprefix(_REGISTRY) for name in converter]
+        lent: tuple[str, ...] = ("url",) if "ssl.truststore.location" in own else _OF_REGISTRY_TRUST
+        if not any(name.startswith(("basic.auth.", "ssl.")) for name in own):
+            lent += _OF_REGISTRY_LOGIN
+        return {_REGISTRY + name: value for name, value in self.schema_registry.items() if name in lent}
 
     def of_client(self, role: str) -> dict[str, str]:
         """The settings of tasks' clients in one of the `CLIENTS` roles. They add to the worker's own connection."""

@@ -83,12 +83,17 @@ class ClientAccess:
         ]
 
     @property
+    def user_info(self) -> str:
+        """The login for a service's HTTP API."""
+        return f"{self.username}:{self.password}"
+
+    @property
     def _login(self) -> str:
         module = "org.apache.kafka.common.security.scram.ScramLoginModule"
         return f'{module} required username="{self.username}" password="{self.password}";'
 
-    def store_settings(self) -> dict[str, str]:
-        """The settings with which `barnabas registry` reaches the cluster."""
+    def service_settings(self, prefix: str = "") -> dict[str, str]:
+        """The settings with which a service reaches the cluster."""
         settings = {
             "security.protocol": "SASL_SSL",
             "sasl.mechanism": MECHANISM,
@@ -96,7 +101,7 @@ class ClientAccess:
             "ssl.truststore.type": "PEM",
             "ssl.truststore.location": str(self.authority),
         }
-        return {f"kafkastore.{name}": value for name, value in settings.items()}
+        return {prefix + name: value for name, value in settings.items()}
 
     @property
     def properties(self) -> str:
@@ -121,5 +126,5 @@ class ClientAccess:
             "schema.registry.ssl.truststore.type=PEM\n"
             f"schema.registry.ssl.truststore.location={self.authority}\n"
             "basic.auth.credentials.source=USER_INFO\n"
-            f"basic.auth.user.info={self.username}:{self.password}\n"
+            f"basic.auth.user.info={self.user_info}\n"
         )

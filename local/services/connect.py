@@ -7,14 +7,23 @@ import sysconfig
 import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
-from barnabas.local.errors import LayoutError
-from barnabas.local.secure.protection import NODE_FILE, write_secret
+from barnabas.local.secure.protection import NODE_FILE
+from barnabas.local.secure.service_users import admit, login_of
+from barnabas.local.services.grants import OWN_TOPIC, Grant
+from barnabas.local.services.schema_registry import SchemaRegistry
 from barnabas.local.services.service import Program, Service, Site
 
 if TYPE_CHECKING:
     import trio
+
+_GROUP: Final = "connect-cluster"
+_TOPICS: Final = {
+    "config.storage.topic": "connect-configs",
+    "offset.storage.topic": "connect-offsets",
+    "status.storage.topic": "connect-status",
+}
 
 
 class Connect(Service):
@@ -24,30 +33,49 @@ class Connect(Service):
     role = "connect"
     number = 3
     url_setting = "connect.url"
+    works_for_users = True
 
     def settings(self, site: Site) -> dict[str, str]:
         settings = _settings(site.bootstrap, site.listener, [Path.cwd()], [site.directory.absolute()])
+        if registry := site.urls.get(SchemaRegistry.name):
+            settings["schema.registry.url"] = registry
         if site.access is None:
             return settings
         users = site.security_directory / "connect.users"
-        write_secret(users, f"{site.access.username}: {site.access.password}\n")
-        login = {name.removeprefix("kafkastore."): value for name, value in site.access.store_settings().items()}
+        admit(users, [site.access, login_of("sql", site.access)])
+        login = login_of(self.role, site.access)
+        if registry:
+            settings["schema.registry.basic.auth.user.info"] = login.user_info
+            settings["schema.registry.ssl.truststore.location"] = str(login.authority)
         return settings | {
             "listeners.https.ssl.keystore.type": "PEM",
             "listeners.https.ssl.keystore.location": str(site.security_directory / NODE_FILE),
             "barnabas.http.users.file": str(users),
-            **login,
+            **login.service_settings(),
         }
 
+    def grants(self, overrides: Mapping[str, str]) -> Sequence[Grant]:
+        group = overrides.get("group.id", _GROUP)
+        return [
+            *(Grant("TOPIC", overrides.get(name, topic), OWN_TOPIC) for name, topic in _TOPICS.items()),
+            Grant("GROUP", group, "READ"),
+            Grant("TRANSACTIONAL_ID", f"connect-cluster-{group}", "WRITE"),
+            Grant("TRANSACTIONAL_ID", f"{group}-", "WRITE", is_prefix=True),
+        ]
+
+    def missing_extra(self) -> str | None:
+        from barnabas.connect.extra import missing_extra  # noqa: PLC0415 - only clusters with this service load it
+
+        return missing_extra()
+
     def program(self) -> Program:
-        _check_extra()
         from barnabas.connect.program import run  # noqa: PLC0415 - needs the extra `connect`
 
         return run
 
     async def serve(self, bootstrap: str, client: Mapping[str, Any], *, task_status: trio.TaskStatus[str]) -> None:
         """A test's connectors may also use temporary files."""
-        _check_extra()
+        self.check_extra()
         from barnabas.connect.process import serve_locally  # noqa: PLC0415 - needs the extra `connect`
 
         settings = _settings(bootstrap, "http://127.0.0.1:0", [Path.cwd(), Path(tempfile.gettempdir())], [])
@@ -60,10 +88,8 @@ def _settings(bootstrap: str, listener: str, allowed: Sequence[Path], denied: Se
     return {
         "bootstrap.servers": bootstrap,
         "listeners": listener,
-        "group.id": "connect-cluster",
-        "config.storage.topic": "connect-configs",
-        "offset.storage.topic": "connect-offsets",
-        "status.storage.topic": "connect-status",
+        "group.id": _GROUP,
+        **_TOPICS,
         "offset.storage.partitions": "1",
         "status.storage.partitions": "1",
         "offset.flush.interval.ms": "1000",
@@ -81,10 +107,3 @@ def _python_environment() -> list[Path]:
     ]
     paths = {Path(path).resolve() for path in (sys.prefix, sys.base_prefix, f"{sys.prefix}/pyvenv.cfg", *parts)}
     return sorted(path for path in paths if not Path.cwd().is_relative_to(path))
-
-
-def _check_extra() -> None:
-    from barnabas.connect.extra import missing_extra  # noqa: PLC0415 - only clusters with a worker load it
-
-    if (advice := missing_extra()) is not None:
-        raise LayoutError(advice)

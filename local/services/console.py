@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from barnabas.local.errors import LayoutError
 from barnabas.local.secure.access import MECHANISM
 from barnabas.local.secure.protection import NODE_FILE
 from barnabas.local.services.connect import Connect
@@ -45,21 +44,18 @@ class Console(Service):
             settings[f"{client}.ssl.truststore.location"] = str(site.access.authority)
         return settings | ({"basic.auth.credentials.source": "SASL_INHERIT"} if registry else {})
 
+    def missing_extra(self) -> str | None:
+        from barnabas.console.settings import missing_extra  # noqa: PLC0415 - only clusters with this service load it
+
+        return missing_extra()
+
     def program(self) -> Program:
-        _check_extra()
         from barnabas.console.program import run  # noqa: PLC0415 - needs the extra `console`
 
         return run
 
     async def serve(self, bootstrap: str, client: Mapping[str, Any], *, task_status: trio.TaskStatus[str]) -> None:
-        _check_extra()
+        self.check_extra()
         from barnabas.console.process import serve_locally  # noqa: PLC0415 - needs the extra `console`
 
         await serve_locally(bootstrap, client, task_status)
-
-
-def _check_extra() -> None:
-    from barnabas.console.settings import missing_extra  # noqa: PLC0415 - only clusters with a console load it
-
-    if (advice := missing_extra()) is not None:
-        raise LayoutError(advice)

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
-from barnabas.local.secure.access import CLIENT_FILE
 from barnabas.local.secure.protection import AUTHORITY_FILE, NODE_FILE, write_secret
+from barnabas.local.secure.service_users import admit, login_of
+from barnabas.local.services.grants import OWN_TOPIC, Grant
 from barnabas.local.services.service import Program, Service, Site
 
 if TYPE_CHECKING:
     import trio
+
+_BROKERS_LOGIN: Final = "registry-login.properties"
 
 
 class SchemaRegistry(Service):
@@ -31,13 +34,21 @@ class SchemaRegistry(Service):
         if site.access is None:
             return settings
         users = site.security_directory / "registry.users"
-        write_secret(users, f"{site.access.username}: {site.access.password}\n")
+        brokers = login_of("broker", site.access)
+        admit(users, [site.access, brokers, login_of("connect", site.access), login_of("sql", site.access)])
+        write_secret(site.security_directory / _BROKERS_LOGIN, f"basic.auth.user.info={brokers.user_info}\n")
         return settings | {
             "ssl.keystore.type": "PEM",
             "ssl.keystore.location": str(site.security_directory / NODE_FILE),
             "barnabas.http.users.file": str(users),
-            **site.access.store_settings(),
+            **login_of(self.role, site.access).service_settings("kafkastore."),
         }
+
+    def grants(self, overrides: Mapping[str, str]) -> Sequence[Grant]:
+        return [
+            Grant("TOPIC", overrides.get("kafkastore.topic", "_schemas"), OWN_TOPIC),
+            Grant("TRANSACTIONAL_ID", overrides.get("schema.registry.group.id", "schema-registry"), "WRITE"),
+        ]
 
     def broker_settings(self, url: str, security_directory: Path | None) -> dict[str, str]:
         """Brokers ask the registry about the records of topics with `confluent.value.schema.validation`."""
@@ -46,7 +57,7 @@ class SchemaRegistry(Service):
             return settings
         return settings | {
             "confluent.ssl.truststore.location": str(security_directory / AUTHORITY_FILE),
-            "confluent.basic.auth.user.info": f"${{file:{security_directory / CLIENT_FILE}:basic.auth.user.info}}",
+            "confluent.basic.auth.user.info": f"${{file:{security_directory / _BROKERS_LOGIN}:basic.auth.user.info}}",
             "config.providers": "file",
             "config.providers.file.class": "org.apache.kafka.common.config.provider.FileConfigProvider",
         }

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
+from barnabas.local.errors import LayoutError
 from barnabas.local.secure.access import ClientAccess
+from barnabas.local.services.grants import Grant
 
 if TYPE_CHECKING:
     import trio
@@ -53,6 +55,11 @@ class Service(ABC):
     """The name under which `barnabas dev` prints the URL, and keeps it in `cluster.json`."""
     is_for_clients: ClassVar[bool] = False
     """Whether Kafka clients need it. Only then does `--host` open it to other machines, because it has no login."""
+    works_for_users: ClassVar[bool] = False
+    """Whether it reads and writes people's topics under its own login."""
+
+    def is_called(self, name: str) -> bool:
+        return name in (self.name, self.role)
 
     @abstractmethod
     def settings(self, site: Site) -> dict[str, str]:
@@ -61,6 +68,19 @@ class Service(ABC):
     def broker_settings(self, url: str, security_directory: Path | None) -> dict[str, str]:
         """The settings with which brokers use the service. Only a secure cluster has the directory."""
         return {}
+
+    def grants(self, overrides: Mapping[str, str]) -> Sequence[Grant]:
+        """What its own user needs in a secure cluster, with these changed settings. Without grants, it has no user."""
+        return ()
+
+    def missing_extra(self) -> str | None:
+        """The line that says what to install, if the service cannot run."""
+        return None
+
+    def check_extra(self) -> None:
+        """Raises LayoutError with that line."""
+        if (advice := self.missing_extra()) is not None:
+            raise LayoutError(advice)
 
     def beside(self, url_of: Callable[[str], str]) -> Service:
         """The service as a test gets it. `url_of` starts another service that it uses, and returns its URL."""

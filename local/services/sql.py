@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
-from barnabas.local.errors import LayoutError
 from barnabas.local.secure.protection import NODE_FILE
+from barnabas.local.secure.service_users import login_of
 from barnabas.local.services.connect import Connect
+from barnabas.local.services.grants import OWN_TOPIC, Grant
 from barnabas.local.services.schema_registry import SchemaRegistry
 from barnabas.local.services.service import Program, Service, Site
 
 if TYPE_CHECKING:
     import trio
+
+STATE_FOLDER: Final = "sql-state"
 
 
 class Sql(Service):
@@ -24,6 +27,7 @@ class Sql(Service):
     role = "sql"
     number = 4
     url_setting = "sql.url"
+    works_for_users = True
 
     def __init__(self, registry: str = "") -> None:
         """`registry` is the URL for `serve`."""
@@ -33,12 +37,12 @@ class Sql(Service):
         return Sql(url_of(SchemaRegistry.name))
 
     def settings(self, site: Site) -> dict[str, str]:
-        settings = _settings(site.bootstrap, site.listener, site.directory.absolute() / "sql-state")
+        settings = _settings(site.bootstrap, site.listener, site.directory.absolute() / STATE_FOLDER)
         for name, prefix in (SchemaRegistry.name, "ksql.schema.registry"), (Connect.name, "ksql.connect"):
             if name in site.urls:
                 settings[f"{prefix}.url"] = site.urls[name]
             if name in site.urls and site.access is not None:
-                settings[f"{prefix}.basic.auth.user.info"] = f"{site.access.username}:{site.access.password}"
+                settings[f"{prefix}.basic.auth.user.info"] = login_of(self.role, site.access).user_info
                 settings[f"{prefix}.ssl.truststore.type"] = "PEM"
                 settings[f"{prefix}.ssl.truststore.location"] = str(site.access.authority)
         if site.access is None:
@@ -47,17 +51,32 @@ class Sql(Service):
             "listeners.https.ssl.keystore.type": "PEM",
             "listeners.https.ssl.keystore.location": str(site.security_directory / NODE_FILE),
             "authentication.method": "BASIC",
-            **{name.removeprefix("kafkastore."): value for name, value in site.access.store_settings().items()},
+            **login_of(self.role, site.access).service_settings(),
         }
 
+    def grants(self, overrides: Mapping[str, str]) -> Sequence[Grant]:
+        service = overrides.get("ksql.service.id", "default_")
+        prefix = f"_barnabas-sql-{service}"
+        log = overrides.get("ksql.logging.processing.topic.name") or f"{service}ksql_processing_log"
+        return [
+            Grant("TOPIC", prefix, f"{OWN_TOPIC} DELETE", is_prefix=True),
+            Grant("GROUP", prefix, "READ DELETE", is_prefix=True),
+            Grant("TRANSACTIONAL_ID", prefix, "WRITE", is_prefix=True),
+            Grant("TOPIC", log, OWN_TOPIC),
+        ]
+
+    def missing_extra(self) -> str | None:
+        from barnabas.sql.extra import missing_extra  # noqa: PLC0415 - only clusters with this service load it
+
+        return missing_extra()
+
     def program(self) -> Program:
-        _check_extra()
         from barnabas.sql.program import run  # noqa: PLC0415 - needs the extra `sql`
 
         return run
 
     async def serve(self, bootstrap: str, client: Mapping[str, Any], *, task_status: trio.TaskStatus[str]) -> None:
-        _check_extra()
+        self.check_extra()
         from barnabas.sql.process import serve_locally  # noqa: PLC0415 - needs the extra `sql`
 
         security: Any = {name: value for name, value in client.items() if name != "client_id"}
@@ -68,10 +87,3 @@ class Sql(Service):
 
 def _settings(bootstrap: str, listener: str, state: Path) -> dict[str, str]:
     return {"bootstrap.servers": bootstrap, "listeners": listener, "ksql.streams.state.dir": str(state)}
-
-
-def _check_extra() -> None:
-    from barnabas.sql.extra import missing_extra  # noqa: PLC0415 - only clusters with an SQL server load it
-
-    if (advice := missing_extra()) is not None:
-        raise LayoutError(advice)

@@ -1,13 +1,14 @@
 """A service that is only listed gets its files, ports and URL from `barnabas dev`, and runs for the fixtures."""
 
 import json
+import sys
 
 import pytest
 import trio
 
 from barnabas.local.errors import ClusterError, LayoutError
 from barnabas.local.layout import Layout
-from barnabas.local.run import prepare
+from barnabas.local.run import prepare, run
 from barnabas.local.services import SERVICES
 from barnabas.local.services.service import Service
 from barnabas.testing.running import Kafka
@@ -67,3 +68,42 @@ def test_the_fixture_starts_it_by_name():
             kafka.service("other")
     finally:
         kafka.close()
+
+
+def test_an_override_goes_to_the_nodes_or_to_one_service(tmp_path):
+    overrides = ("super.users=User:a", "registry:a=b:c=d", "schema-registry:e=", "sample:a=1")
+    layout = Layout(tmp_path, overrides=overrides, services=("sample", "schema-registry"))
+    assert layout.node_overrides == ("super.users=User:a",)
+    assert layout.settings_for(SERVICES["schema-registry"]) == {"a": "b:c=d", "e": ""}
+
+
+@pytest.mark.parametrize(
+    ("override", "said"),
+    [("conect:a=1", "no service 'conect'"), ("sql:a=1", "needs --with sql"), ("sample:listeners=x", "--base-port")],
+)
+def test_an_override_that_cannot_work(tmp_path, override, said):
+    with pytest.raises(LayoutError, match=said):
+        Layout(tmp_path, overrides=(override,), services=("sample",))
+
+
+def test_missing_extras_are_one_line_before_anything_is_touched(tmp_path, monkeypatch):
+    monkeypatch.setitem(sys.modules, "starlette", None)
+    with pytest.raises(LayoutError, match=r"^connect, sql need extras: pip install 'barnabas\[all\]'$"):
+        run(Layout(tmp_path, services=("connect", "sql")), restart=False, fresh=True)
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_a_fresh_cluster_has_no_state_of_old_queries(tmp_path):
+    prepare(Layout(tmp_path, 1, 1, services=("sql",)))
+    (tmp_path / "sql-state").mkdir()
+    Layout(tmp_path).forget()
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_added_logins_outlive_a_start(tmp_path):
+    users = tmp_path / "secure" / "registry.users"
+    users.parent.mkdir()
+    users.write_text("admin: stale\nshop: secret\n")
+    prepare(Layout(tmp_path, 1, 1, secure=True, services=("schema-registry",)))
+    assert "shop: secret\n" in users.read_text()
+    assert "stale" not in users.read_text()

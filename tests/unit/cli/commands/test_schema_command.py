@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import json
 from pathlib import Path
 
@@ -48,8 +49,11 @@ def test_the_development_cluster_of_this_directory(tmp_path: Path, monkeypatch: 
     assert registry_settings(None, Access()) == {"url": "http://127.0.0.1:8081"}
     file = tmp_path / ".barnabas" / "cluster.json"
     file.parent.mkdir()
-    file.write_text(json.dumps({"secure": False, "schema.registry.url": "http://127.0.0.1:9291"}))
-    assert registry_settings(None, Access()) == {"url": "http://127.0.0.1:9291"}
+    file.write_text(json.dumps({"bootstrap": "127.0.0.1:1", "schema.registry.url": "http://127.0.0.1:9291"}))
+    with file.with_name(".dev.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        assert registry_settings(None, Access()) == {"url": "http://127.0.0.1:9291"}
+    assert registry_settings(None, Access()) == {"url": "http://127.0.0.1:8081"}, "the port may be another's by now"
 
 
 def test_a_deletion_is_asked_about(run: Run, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

@@ -1,0 +1,31 @@
+"""The registry in a worker's file is the default of its converters, and its login goes nowhere else."""
+
+import pytest
+
+from barnabas.connect import SettingError
+from barnabas.connect.runtime.settings import WorkerSettings
+
+URL = {"schema.registry.url": "https://127.0.0.1:1"}
+TRUST = {"schema.registry.ssl.truststore.location": "ca.pem"}
+LOGIN = {"schema.registry.basic.auth.user.info": "worker:secret"}
+BROKERS = {"bootstrap.servers": "127.0.0.1:2"}
+
+
+@pytest.mark.parametrize(
+    ("converter", "lent"),
+    [
+        ({"auto.register.schemas": "false"}, URL | TRUST | LOGIN),
+        (URL, URL | TRUST | LOGIN),
+        ({"schema.registry.url": "https://127.0.0.1:1,https://127.0.0.1:3"}, {}),
+        ({"basic.auth.user.info": "own:login"}, URL | TRUST),
+        ({"schema.registry.ssl.truststore.location": "other.pem"}, URL),
+    ],
+)
+def test_what_a_converter_gets(converter, lent):
+    assert WorkerSettings.parse(BROKERS | URL | TRUST | LOGIN).registry_for(converter) == lent
+
+
+@pytest.mark.parametrize("given", [LOGIN, URL | {"schema.registry.urls": "a"}, {"schema.registry.url": "http://a:b@c"}])
+def test_mistakes(given):
+    with pytest.raises(SettingError, match=r"schema\.registry\."):
+        WorkerSettings.parse(BROKERS | given)
