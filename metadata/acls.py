@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator
 from typing import TypeAlias
 
 import msgspec
-from immutables import Map
 
+from barnabas.metadata.maps import Map
 from barnabas.metadata.records import (
     AccessControlEntryRecord,
     MetadataRecord,

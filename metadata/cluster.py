@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 from typing import TypeVar
 
 import msgspec
-from immutables import Map
 from msgspec.structs import replace
 
+from barnabas.metadata.maps import Map
 from barnabas.metadata.records import (
     DIRECTORY_LOST,
     DIRECTORY_MIGRATING,

@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping
 from enum import IntEnum
 
 import msgspec
-from immutables import Map
 
+from barnabas.metadata.maps import Map
 from barnabas.metadata.records import ConfigRecord, MetadataRecord, ResourceType
 from barnabas.metadata.unusable_configs import reason_unusable, stand_in
 

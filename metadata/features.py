@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 import msgspec
-from immutables import Map
 
+from barnabas.metadata.maps import Map
 from barnabas.metadata.records import FeatureLevelRecord, FeatureRange, MetadataRecord
 
 METADATA_VERSION = "metadata.version"

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from typing import Final
 
 import msgspec
-from immutables import Map
 from msgspec.structs import replace
 
+from barnabas.metadata.maps import Map
 from barnabas.metadata.mirror_records import (
     MirrorLinkRecord,
     MirrorPartitionRecord,

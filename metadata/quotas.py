@@ -11,8 +11,8 @@ from collections.abc import Iterator, Mapping
 from typing import Final, TypeAlias
 
 import msgspec
-from immutables import Map
 
+from barnabas.metadata.maps import Map
 from barnabas.metadata.records import ClientQuotaRecord, MetadataRecord
 
 Entity: TypeAlias = tuple[tuple[str, str | None], ...]

@@ -15,9 +15,9 @@ from dataclasses import dataclass, field
 from typing import TypeVar
 
 import msgspec
-from immutables import Map
 from pyroaring import BitMap
 
+from barnabas.metadata.maps import Map
 from barnabas.metadata.records import (
     DIRECTORY_LOST,
     DIRECTORY_MIGRATING,

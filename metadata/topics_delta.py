@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import msgspec
-from immutables import Map
 from pyroaring import BitMap
 
+from barnabas.metadata.maps import Map
 from barnabas.metadata.records import (
     NO_LEADER,
     MetadataRecordError,

@@ -13,9 +13,9 @@ from functools import lru_cache
 from typing import Final, TypeAlias
 
 import msgspec
-from immutables import Map
 from msgspec.structs import replace
 
+from barnabas.metadata.maps import Map
 from barnabas.metadata.records import (
     DelegationTokenRecord,
     MetadataRecord,

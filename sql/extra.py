@@ -5,7 +5,7 @@ from __future__ import annotations
 from importlib.util import find_spec
 from typing import Final
 
-_PACKAGES: Final = ("lark", "prompt_toolkit", "starlette", "hypercorn", "rocksdict", "fastavro", "regex")
+_PACKAGES: Final = ("lark", "prompt_toolkit", "starlette", "hypercorn", "fastavro", "regex")
 
 
 def missing_extra() -> str | None:

@@ -37,6 +37,13 @@ class Checkpoint(msgspec.Struct, frozen=True):
     """The number for the next duplicate in a window."""
 
 
+class Saved(msgspec.Struct, frozen=True, array_like=True):
+    """A checkpoint, and when it was written, in seconds since 1970."""
+
+    at: float
+    checkpoint: Checkpoint
+
+
 class Backend(Protocol):
     """Rows in the order of their keys. One thread writes, and any thread may read."""
 

@@ -2,8 +2,8 @@
 
     <state directory>/<application>/<number>/
         lock        locked while a process uses the folder. It holds the id of that process, which outlives restarts.
-        rocksdb/    all stores
-        damaged     a read has failed, so the next process must not trust rocksdb/
+        rocksdb/    all stores; sqlite/ on a Python that rocksdict does not support
+        damaged     a read has failed, so the next process must not trust the stores
 
 A process takes the first folder that is not locked. Several processes on one host thus need no settings, and each finds
 a folder with state after a restart. The assignor then gives it the tasks whose state it has.
@@ -16,9 +16,11 @@ import itertools
 import logging
 import os
 import shutil
+import sys
 import time
 import uuid
 from collections.abc import Callable
+from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, Final
 
@@ -27,14 +29,21 @@ from barnabas.streams.state.store import STALE_AFTER_MS
 
 if TYPE_CHECKING:
     from barnabas.streams.state.rocks import Database
+    from barnabas.streams.state.sqlite import SqliteDatabase
 
 DEFAULT_ROCKSDB_BYTES: Final = 32 << 20
+_ENGINES: Final = ("rocksdb", "sqlite")
 
 log = logging.getLogger("barnabas.streams")
 
 
+def engine() -> str:
+    """rocksdict has neither a wheel nor a source release for Python 3.15, so the extra leaves it out there."""
+    return "sqlite" if sys.version_info >= (3, 15) and not find_spec("rocksdict") else "rocksdb"
+
+
 class StateFolder:
-    """A locked folder. RocksDB is loaded with the first store that needs it. Every method raises StateError."""
+    """A locked folder. The database is loaded with the first store that needs it. Every method raises StateError."""
 
     def __init__(
         self,
@@ -51,7 +60,8 @@ class StateFolder:
             raise StateError(f"state cannot be kept in {directory}: {error}") from None
         self._memory_bytes: Final = memory_bytes
         self._clock: Final = clock
-        self._database: Database | None = None
+        self._engine: Final = engine()
+        self._database: Database | SqliteDatabase | None = None
 
     def __enter__(self) -> StateFolder:
         return self
@@ -61,17 +71,14 @@ class StateFolder:
 
     def backend(self, store: str, partition: int) -> Backend:
         """The rows of one partition of a store. They are gone if they are too old to be brought up to date."""
-        database = self._open()
-        from barnabas.streams.state.rocks import RocksBackend  # noqa: PLC0415 - the extra `streams`
-
-        backend = RocksBackend(database, store, partition)
+        backend = self._open().backend(store, partition)
         if self._is_stale(backend.saved_at):
             backend.wipe()
         return backend
 
     def offsets(self) -> dict[tuple[str, int], int]:
         """How far each partition of each store has read its changelog. Stale ones are left out."""
-        if self._database is None and not self._rocksdb.exists():
+        if self._database is None and not self._stores.exists():
             return {}
         return {
             place: saved.checkpoint.offset
@@ -90,11 +97,12 @@ class StateFolder:
             if not self._is_ours():
                 self._take_another()
             self._damaged.touch()  # a crash in the middle of the deletion must not leave half a database
-            if self._rocksdb.exists():
-                shutil.rmtree(self._rocksdb)
+            for name in _ENGINES:
+                if (self.path / name).exists():
+                    shutil.rmtree(self.path / name)
             self._damaged.unlink()
         except OSError as error:
-            raise StateError(f"the damaged state in {self._rocksdb} cannot be deleted: {error}") from None
+            raise StateError(f"the damaged state in {self._stores} cannot be deleted: {error}") from None
 
     def close(self) -> None:
         """Let another process have the folder."""
@@ -102,8 +110,8 @@ class StateFolder:
             self._close_database()
 
     @property
-    def _rocksdb(self) -> Path:
-        return self.path / "rocksdb"
+    def _stores(self) -> Path:
+        return self.path / self._engine
 
     @property
     def _damaged(self) -> Path:
@@ -132,7 +140,7 @@ class StateFolder:
     def _is_stale(self, saved_at: float) -> bool:
         return (self._clock() - saved_at) * 1000 > STALE_AFTER_MS
 
-    def _open(self) -> Database:
+    def _open(self) -> Database | SqliteDatabase:
         if self._database is None:
             try:
                 self._load()
@@ -143,17 +151,29 @@ class StateFolder:
         assert self._database is not None
         return self._database
 
-    def _load(self) -> None:
+    def _kind_of_database(self) -> type[Database | SqliteDatabase]:
+        if self._engine == "sqlite":
+            from barnabas.streams.state.sqlite import SqliteDatabase  # noqa: PLC0415 - most processes never need it
+
+            log.info("keeping state in SQLite, because rocksdict is not installed for this Python")
+            return SqliteDatabase
         try:
-            from barnabas.streams.state.rocks import Database, RocksBackend  # noqa: PLC0415 - the extra `streams`
+            from barnabas.streams.state.rocks import Database  # noqa: PLC0415 - the extra `streams`
         except ModuleNotFoundError as error:
             raise StateError(f"state on disk needs {error.name}: pip install 'barnabas[streams]'") from None
+        return Database
+
+    def _load(self) -> None:
+        kind = self._kind_of_database()
         if self._damaged.exists():
             raise DamagedState("an earlier process could not read it")
-        self._database = Database(self._rocksdb, self._memory_bytes, self._clock, self._mark_damaged)
+        for other in _ENGINES:
+            if other != self._engine and (self.path / other).exists():
+                raise DamagedState(f"it is in {other}, and this process uses {self._engine}")
+        self._database = kind(self._stores, self._memory_bytes, self._clock, self._mark_damaged)
         for place, saved in self._database.checkpoints().items():
             if self._is_stale(saved.at):
-                RocksBackend(self._database, *place).wipe()
+                self._database.backend(*place).wipe()
 
     def _close_database(self) -> None:
         database, self._database = self._database, None

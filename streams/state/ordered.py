@@ -23,6 +23,10 @@ class Span(NamedTuple):
         stem = prefix.rstrip(b"\xff")
         return Span(prefix, stem[:-1] + bytes([stem[-1] + 1]) if stem else None)
 
+    def under(self, prefix: bytes) -> Span:
+        """The same keys, each with this prefix."""
+        return Span(prefix + self.low, Span.of_prefix(prefix).high if self.high is None else prefix + self.high)
+
     def beyond(self, key: bytes, *, reverse: bool) -> Span:
         """What is left for a scan that has just passed this key."""
         return Span(self.low, key) if reverse else Span(key + b"\0", self.high)

@@ -23,7 +23,7 @@ from typing import Any, Final
 import msgspec
 import rocksdict
 
-from barnabas.streams.state.backend import ABSENT, Checkpoint, DamagedState, StateError
+from barnabas.streams.state.backend import ABSENT, Checkpoint, DamagedState, Saved, StateError
 from barnabas.streams.state.ordered import Row, Span
 
 _CHECKPOINTS: Final = b"c"
@@ -32,13 +32,6 @@ _WRITES: Final = b"w"
 _NOT_DAMAGE: Final = ("No space left", "Disk quota", "Too many open files", "Permission denied", "Read-only file")
 _MOST_DELETED_SPANS: Final = 256
 """In one write buffer. After each new span, a read sorts out their overlaps in quadratic time."""
-
-
-class Saved(msgspec.Struct, frozen=True, array_like=True):
-    """A checkpoint, and when it was written, in seconds since 1970."""
-
-    at: float
-    checkpoint: Checkpoint
 
 
 def _options(memory_bytes: int) -> rocksdict.Options:
@@ -94,6 +87,9 @@ class Database:
 
     def close(self) -> None:
         self._call(self._rocks.close)
+
+    def backend(self, store: str, partition: int) -> RocksBackend:
+        return RocksBackend(self, store, partition)
 
     def checkpoints(self) -> dict[tuple[str, int], Saved]:
         """By store and partition."""
@@ -174,7 +170,6 @@ class RocksBackend:
         self._database: Final = database
         self._checkpoint_key: Final = _CHECKPOINTS + _place(store, partition)
         self._prefix: Final = _ROWS + _place(store, partition)
-        self._end: Final = Span.of_prefix(self._prefix).high
         data = database.get(self._checkpoint_key)
         saved = Saved(database.clock(), Checkpoint()) if data is None else msgspec.msgpack.decode(data, type=Saved)
         self.checkpoint = saved.checkpoint
@@ -190,7 +185,10 @@ class RocksBackend:
 
     def scan(self, span: Span, limit: int, *, reverse: bool = False) -> list[Row]:
         skipped = len(self._prefix)
-        return [(key[skipped:], value) for key, value in self._database.scan(self._own(span), limit, reverse=reverse)]
+        return [
+            (key[skipped:], value)
+            for key, value in self._database.scan(span.under(self._prefix), limit, reverse=reverse)
+        ]
 
     def write(self, rows: Iterable[Row], checkpoint: Checkpoint, expired: Sequence[Span] = ()) -> None:
         batch, prefix = rocksdict.WriteBatch(raw_mode=True), self._prefix
@@ -215,9 +213,6 @@ class RocksBackend:
         self.checkpoint = Checkpoint()
 
     def _delete(self, batch: rocksdict.WriteBatch, span: Span) -> None:
-        low, high = self._own(span)
+        low, high = span.under(self._prefix)
         assert high is not None
         batch.delete_range(low, high)
-
-    def _own(self, span: Span) -> Span:
-        return Span(self._prefix + span.low, self._end if span.high is None else self._prefix + span.high)

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from immutables import Map
-
 from barnabas.metadata.features import METADATA_VERSION, FeaturesImage
 from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.metadata.log_epochs import LogEpochs
+from barnabas.metadata.maps import Map
 from barnabas.server.quorum.image_snapshots import ImageSnapshots, read_image
 
 

@@ -148,12 +148,15 @@ ENDINGS = st.sampled_from(["go on", "send", "commit", "abort", "roll back", "res
 PARTITIONS = itertools.count()
 
 
-@pytest.fixture(scope="module", params=["memory", "rocksdb"])
+@pytest.fixture(scope="module", params=["memory", "rocksdb", "sqlite"])
 def new_backend(request, tmp_path_factory):
     if request.param == "memory":
         yield MemoryBackend
         return
-    with StateFolder(tmp_path_factory.mktemp("state"), "app") as folder:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("barnabas.streams.state.folder.engine", lambda: request.param)
+        folder = StateFolder(tmp_path_factory.mktemp("state"), "app")
+    with folder:
         yield lambda: folder.backend("s", next(PARTITIONS))
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from immutables import Map
 from msgspec.structs import replace
 
 from barnabas.broker.lifecycle.driver import LifecycleDriver
@@ -19,6 +18,7 @@ from barnabas.controller.partitions import alter_partition as isr
 from barnabas.controller.partitions import partition_change
 from barnabas.controller.partitions.partition_change import Election, Rules
 from barnabas.metadata import configs
+from barnabas.metadata.maps import Map
 from barnabas.metadata.quotas import QuotasImage
 from barnabas.metadata.records import UserScramCredentialRecord
 from barnabas.metadata.topics import PartitionImage

@@ -1,0 +1,119 @@
+"""The persistent map of images: a changed copy shares most of its memory with the original.
+
+`Map` is that of the package immutables. It has no wheel for Python 3.14 and newer, so there Barnabas does not require
+it, and `BucketMap` does the same work.
+"""
+
+from __future__ import annotations
+
+from collections.abc import ItemsView, Iterator, Mapping, ValuesView
+from importlib.util import find_spec
+from itertools import chain
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+__all__ = ["BucketMap", "Map"]
+
+K = TypeVar("K")
+V = TypeVar("V")
+
+_SMALL: Final = 64
+"""A map with n buckets holds up to this times n² keys. So a change copies about the square root of the map."""
+
+
+class BucketMap(Mapping[K, V]):
+    """Dicts that never change, chosen by the key's hash. A small map lists numbers in ascending order."""
+
+    __slots__ = ("_size", "buckets")
+
+    def __init__(self, items: Mapping[K, V] | None = None) -> None:
+        items = items or {}
+        count = 1
+        while len(items) > _SMALL * count * count:
+            count *= 8
+        self._size = len(items)
+        self.buckets: list[dict[K, V]] = [{} for _ in range(count)]
+        for key in sorted(items, key=hash):
+            self.buckets[hash(key) % count][key] = items[key]
+
+    def __getitem__(self, key: K) -> V:
+        return self.buckets[hash(key) % len(self.buckets)][key]
+
+    def get(self, key: K, default: Any = None) -> Any:
+        return self.buckets[hash(key) % len(self.buckets)].get(key, default)
+
+    def __contains__(self, key: object) -> bool:
+        return key in self.buckets[hash(key) % len(self.buckets)]
+
+    def __len__(self) -> int:
+        return self._size
+
+    def __iter__(self) -> Iterator[K]:
+        return chain.from_iterable(self.buckets)
+
+    def values(self) -> ValuesView[V]:
+        return _Values(self)
+
+    def items(self) -> ItemsView[K, V]:
+        return _Items(self)
+
+    def __eq__(self, other: object) -> bool:
+        return self is other or super().__eq__(other)
+
+    def __hash__(self) -> int:
+        return hash(frozenset(self.items()))
+
+    def __repr__(self) -> str:
+        return f"BucketMap({dict(self.items())})"
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return BucketMap, (dict(self.items()),)  # texts have other hashes in another process
+
+    def set(self, key: K, value: V) -> BucketMap[K, V]:
+        return self.update({key: value})
+
+    def update(self, changes: Mapping[K, V]) -> BucketMap[K, V]:
+        if not changes:
+            return self
+        count = len(self.buckets)
+        size = self._size + sum(key not in self for key in changes)
+        if size > _SMALL * count * count or (count == 1 and size > self._size):
+            return BucketMap(dict(chain(self.items(), changes.items())))
+        buckets = self.buckets.copy()
+        for key, value in changes.items():
+            place = hash(key) % count
+            if buckets[place] is self.buckets[place]:
+                buckets[place] = buckets[place].copy()
+            buckets[place][key] = value
+        return self._with(buckets, size)
+
+    def delete(self, key: K) -> BucketMap[K, V]:
+        """Raises KeyError if the key is missing."""
+        buckets, place = self.buckets.copy(), hash(key) % len(self.buckets)
+        buckets[place] = buckets[place].copy()
+        del buckets[place][key]
+        return self._with(buckets, self._size - 1)
+
+    def _with(self, buckets: list[dict[K, V]], size: int) -> BucketMap[K, V]:
+        changed: BucketMap[K, V] = BucketMap()
+        changed.buckets, changed._size = buckets, size
+        return changed
+
+
+class _Values(ValuesView[V]):
+    _mapping: BucketMap[Any, V]
+
+    def __iter__(self) -> Iterator[V]:
+        return chain.from_iterable(bucket.values() for bucket in self._mapping.buckets)
+
+
+class _Items(ItemsView[K, V]):
+    _mapping: BucketMap[K, V]
+
+    def __iter__(self) -> Iterator[tuple[K, V]]:
+        return chain.from_iterable(bucket.items() for bucket in self._mapping.buckets)
+
+
+if TYPE_CHECKING or find_spec("immutables"):
+    from immutables import Map
+else:
+    Map = BucketMap

@@ -1,0 +1,138 @@
+"""The backend on disk for Pythons that rocksdict does not support: one SQLite file for all the stores of a process.
+
+A killed process loses nothing. After a power failure the last writes may be gone, each with its checkpoint, and the
+restore replays them. SQLite has no checksums, so each row has its own.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+import threading
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+from zlib import crc32
+
+import msgspec
+
+from barnabas.streams.state.backend import ABSENT, Checkpoint, DamagedState, Saved, StateError
+from barnabas.streams.state.ordered import Row, Span
+
+_CHECKPOINTS: Final = b"c"
+_ROWS: Final = b"r"
+_SETUP: Final = """
+    PRAGMA locking_mode = EXCLUSIVE;
+    PRAGMA journal_mode = WAL;
+    PRAGMA synchronous = NORMAL;
+    PRAGMA cache_size = -{kibibytes};
+    CREATE TABLE IF NOT EXISTS state (key BLOB PRIMARY KEY, value BLOB, crc INTEGER) WITHOUT ROWID;
+"""
+_DAMAGE: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_ERROR")
+
+
+class SqliteDatabase:
+    """An open file. `on_damage` is called before DamagedState is raised."""
+
+    def __init__(
+        self, path: Path, memory_bytes: int, clock: Callable[[], float], on_damage: Callable[[], object]
+    ) -> None:
+        self._path: Final = path
+        self._on_damage: Final = on_damage
+        self.clock: Final = clock
+        self._lock: Final = threading.Lock()
+        with self._alone():
+            path.mkdir(exist_ok=True)
+            self._sqlite: Final = sqlite3.connect(path / "state.db", check_same_thread=False)
+        try:
+            with self._alone():
+                self._sqlite.executescript(_SETUP.format(kibibytes=memory_bytes >> 10))
+        except StateError:
+            self.close()
+            raise
+
+    def close(self) -> None:
+        with self._alone():
+            self._sqlite.close()
+
+    def backend(self, store: str, partition: int) -> SqliteBackend:
+        return SqliteBackend(self, msgspec.msgpack.encode((store, partition)))
+
+    def checkpoints(self) -> dict[tuple[str, int], Saved]:
+        return {
+            msgspec.msgpack.decode(key[1:], type=tuple[str, int]): msgspec.msgpack.decode(value, type=Saved)
+            for key, value in self.scan(Span.of_prefix(_CHECKPOINTS), 1 << 31, reverse=False)
+        }
+
+    def get_all(self, keys: list[bytes]) -> list[bytes]:
+        with self._alone():
+            found = [self._sqlite.execute("SELECT * FROM state WHERE key = ?", (key,)).fetchone() for key in keys]
+        return [ABSENT if row is None else self._checked(*row)[1] for row in found]
+
+    def scan(self, span: Span, limit: int, *, reverse: bool) -> list[Row]:
+        query = f"SELECT * FROM state WHERE key >= ? AND key < ? ORDER BY key {'DESC' if reverse else 'ASC'} LIMIT ?"
+        with self._alone():
+            found = self._sqlite.execute(query, (*span, limit)).fetchall()
+        return [self._checked(*row) for row in found]
+
+    def write(self, rows: dict[bytes, bytes], deleted: Iterable[Span]) -> None:
+        """In one transaction."""
+        kept = [(key, value, crc32(value, crc32(key))) for key, value in sorted(rows.items()) if value]
+        with self._alone(), self._sqlite:
+            self._sqlite.executemany("REPLACE INTO state VALUES (?, ?, ?)", kept)
+            self._sqlite.executemany("DELETE FROM state WHERE key = ?", [(key,) for key in rows if not rows[key]])
+            self._sqlite.executemany("DELETE FROM state WHERE key >= ? AND key < ?", deleted)
+
+    def _checked(self, key: object, value: object, crc: object) -> Row:
+        if isinstance(key, bytes) and isinstance(value, bytes) and crc == crc32(value, crc32(key)):
+            return key, value
+        raise self._damage("a row has the wrong checksum")
+
+    def _damage(self, why: object) -> DamagedState:
+        self._on_damage()
+        return DamagedState(f"the state in {self._path} is damaged: {why}")
+
+    @contextmanager
+    def _alone(self) -> Iterator[None]:
+        try:
+            with self._lock:
+                yield
+        except (sqlite3.Error, OSError) as error:
+            if getattr(error, "sqlite_errorname", "").startswith(_DAMAGE):
+                raise self._damage(error) from None
+            raise StateError(f"the state in {self._path} cannot be used: {error}") from None
+
+
+class SqliteBackend:
+    """One partition of a store in the database."""
+
+    is_on_disk = True
+
+    def __init__(self, database: SqliteDatabase, place: bytes) -> None:
+        self._database: Final = database
+        self._checkpoint_key: Final = _CHECKPOINTS + place
+        self._prefix: Final = _ROWS + place
+        [data] = database.get_all([self._checkpoint_key])
+        saved = msgspec.msgpack.decode(data, type=Saved) if data else Saved(database.clock(), Checkpoint())
+        self.checkpoint = saved.checkpoint
+        self.saved_at: Final = saved.at
+
+    def get(self, key: bytes) -> bytes:
+        return self.get_all([key])[0]
+
+    def get_all(self, keys: list[bytes]) -> list[bytes]:
+        return self._database.get_all([self._prefix + key for key in keys])
+
+    def scan(self, span: Span, limit: int, *, reverse: bool = False) -> list[Row]:
+        rows = self._database.scan(span.under(self._prefix), limit, reverse=reverse)
+        return [(key.removeprefix(self._prefix), value) for key, value in rows]
+
+    def write(self, rows: Iterable[Row], checkpoint: Checkpoint, expired: Sequence[Span] = ()) -> None:
+        changes = {self._prefix + key: value for key, value in rows}
+        changes[self._checkpoint_key] = msgspec.msgpack.encode(Saved(self._database.clock(), checkpoint))
+        self._database.write(changes, [span.under(self._prefix) for span in expired])
+        self.checkpoint = checkpoint
+
+    def wipe(self) -> None:
+        self._database.write({self._checkpoint_key: ABSENT}, [Span.of_prefix(self._prefix)])
+        self.checkpoint = Checkpoint()
