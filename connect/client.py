@@ -4,27 +4,24 @@ with Java's workers too. Answers are the API's JSON, as dicts and lists.
 
 from __future__ import annotations
 
-import base64
 import json
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from typing import Any, Final, Literal
-from urllib.parse import quote, unquote, urlencode, urlsplit
+from urllib.parse import quote, urlencode
 
 import msgspec
 import trio
 
-from barnabas.client.errors import AuthenticationFailed, ClientError, ConfigurationError, TimedOut
-from barnabas.client.security import SecuritySettings, security_of
+from barnabas.client.errors import AuthenticationFailed, ClientError, TimedOut
+from barnabas.client.network.http_endpoint import HttpEndpoint
+from barnabas.client.security import SecuritySettings
 from barnabas.connect import answers
-from barnabas.net.addresses import host_port_text
 from barnabas.net.http.client import exchange
 from barnabas.net.http.conversation import Request, Response
-from barnabas.net.tls import TlsNetwork
-from barnabas.net.transport import Network, TcpNetwork, TlsError
+from barnabas.net.transport import TlsError
 
 DEFAULT_URL: Final = "http://127.0.0.1:8083"
-_PORTS: Final = {"http": 80, "https": 443}
 Json = dict[str, Any]
 
 
@@ -54,22 +51,15 @@ class ConnectClient:
         timeout: float = 120.0,
     ) -> None:
         """`login` is `user:password`, and may also be part of the URL. `tls` has `ssl_` settings for https."""
-        try:
-            parts = urlsplit(url)
-            self._address: Final = (parts.hostname or "", parts.port or _PORTS[parts.scheme])
-        except (KeyError, ValueError):
-            raise ConfigurationError(f"the address of a Connect worker looks like {DEFAULT_URL}") from None
-        self._path: Final = parts.path.rstrip("/")
-        self.url: Final = f"{parts.scheme}://{host_port_text(*self._address)}{self._path}"
+        self._api: Final = HttpEndpoint(url, login, tls, f"the address of a Connect worker looks like {DEFAULT_URL}")
+        self.url: Final = self._api.url
         """Without the login."""
         self._timeout: Final = timeout
-        self._headers: Final = [("Accept", "application/json"), ("Content-Type", "application/json")]
-        if parts.username is not None:
-            login = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
-        if login is not None:
-            self._headers.append(("Authorization", f"Basic {base64.b64encode(login.encode()).decode()}"))
-        context = security_of({**(tls or {}), "security_protocol": "SSL"}).tls if parts.scheme == "https" else None
-        self._network: Final[Network] = TcpNetwork() if context is None else TlsNetwork(TcpNetwork(), context)
+        self._headers: Final = [
+            ("Accept", "application/json"),
+            ("Content-Type", "application/json"),
+            *self._api.headers,
+        ]
 
     async def connectors(self) -> Any:
         """The `info` and `status` of each connector, by name."""
@@ -135,12 +125,12 @@ class ConnectClient:
     async def ask(self, method: str, *path: str, body: object = None, **query: bool | Sequence[str]) -> Any:
         """Any request. Returns the JSON of the answer, or None if it is empty."""
         values = {name: json.dumps(value) if isinstance(value, bool) else value for name, value in query.items()}
-        target = "/".join([self._path, *(quote(part, safe="") for part in path or [""])])
+        target = "/".join([self._api.path, *(quote(part, safe="") for part in path or [""])])
         target += f"?{urlencode(values, doseq=True)}" if values else ""
         request = Request(method, target, self._headers, b"" if body is None else json.dumps(body).encode())
         try:
-            with trio.fail_after(self._timeout), closing(await self._network.connect(*self._address)) as transport:
-                return self._read(await exchange(transport, host_port_text(*self._address), request))
+            with trio.fail_after(self._timeout), closing(await self._api.connect()) as transport:
+                return self._read(await exchange(transport, self._api.authority, request))
         except TlsError as error:
             raise AuthenticationFailed(f"the Connect worker at {self.url}: {error}") from None
         except OSError as error:

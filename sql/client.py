@@ -6,28 +6,24 @@ digits, so that no decimal passes through a float.
 
 from __future__ import annotations
 
-import base64
 import json
 import re
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager, closing, contextmanager
 from typing import Any, Final, Protocol
-from urllib.parse import unquote, urlsplit
 
 import msgspec
 import trio
 
-from barnabas.client.errors import AuthenticationFailed, ClientError, ConfigurationError, TimedOut
-from barnabas.client.security import SecuritySettings, security_of
-from barnabas.net.addresses import host_port_text
+from barnabas.client.errors import AuthenticationFailed, ClientError, TimedOut
+from barnabas.client.network.http_endpoint import HttpEndpoint
+from barnabas.client.security import SecuritySettings
 from barnabas.net.http.client import Download, download
 from barnabas.net.http.conversation import Request
-from barnabas.net.tls import TlsNetwork
-from barnabas.net.transport import Network, TcpNetwork, TlsError
+from barnabas.net.transport import TlsError
 
 Entity = dict[str, Any]
 DEFAULT_URL: Final = "http://127.0.0.1:8088"
-_PORTS: Final = {"http": 80, "https": 443}
 _KSQL: Final = "application/vnd.ksql.v1+json"
 _DELIMITED: Final = "application/vnd.ksqlapi.delimited.v1"
 _MOST_BYTES: Final = 256 * 1024 * 1024
@@ -116,22 +112,11 @@ class SqlClient:
         timeout: float = 120.0,
     ) -> None:
         """`login` is `user:password`, and may also be part of the URL. `tls` has `ssl_` settings for https."""
-        try:
-            parts = urlsplit(url)
-            self._address: Final = (parts.hostname or "", parts.port or _PORTS[parts.scheme])
-        except (KeyError, ValueError):
-            raise ConfigurationError(f"the address of an SQL server looks like {DEFAULT_URL}") from None
-        self._path: Final = parts.path.rstrip("/")
-        self.url: Final = f"{parts.scheme}://{host_port_text(*self._address)}{self._path}"
+        self._api: Final = HttpEndpoint(url, login, tls, f"the address of an SQL server looks like {DEFAULT_URL}")
+        self.url: Final = self._api.url
         """Without the login."""
         self._timeout: Final = timeout
-        self._headers: Final = [("Content-Type", _KSQL)]
-        if parts.username is not None:
-            login = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
-        if login is not None:
-            self._headers.append(("Authorization", f"Basic {base64.b64encode(login.encode()).decode()}"))
-        context = security_of({**(tls or {}), "security_protocol": "SSL"}).tls if parts.scheme == "https" else None
-        self._network: Final[Network] = TcpNetwork() if context is None else TlsNetwork(TcpNetwork(), context)
+        self._headers: Final = [("Content-Type", _KSQL), *self._api.headers]
 
     async def execute(
         self, text: str, properties: Mapping[str, str] | None = None, variables: Mapping[str, str] | None = None
@@ -161,12 +146,12 @@ class SqlClient:
     @asynccontextmanager
     async def _post(self, path: str, body: object, accept: str) -> AsyncIterator[Download]:
         headers = [*self._headers, ("Accept", accept)]
-        request = Request("POST", self._path + path, headers, json.dumps(body).encode(), _MOST_BYTES)
+        request = Request("POST", self._api.path + path, headers, json.dumps(body).encode(), _MOST_BYTES)
         with self._explained(), trio.fail_after(self._timeout):
-            transport = await self._network.connect(*self._address)
+            transport = await self._api.connect()
         with closing(transport):
             with self._explained():
-                answer = await download(transport, host_port_text(*self._address), request)
+                answer = await download(transport, self._api.authority, request)
                 if answer.status != 200:
                     raise self._refusal(answer.status, await answer.read_all())
             yield answer

@@ -25,7 +25,6 @@ Claims: TypeAlias = Mapping[str, Any]
 _FIRST: Final = re.compile(r"n,(?:a=((?:[^=,\x00]|=2C|=3D)+))?,\x01((?:[A-Za-z]+=[\x21-\x7e \t\r\n]+\x01)*)\x01")
 _AUTHORIZATION: Final = re.compile(r"bearer +([-_~+/.a-zA-Z0-9]+=*)", re.IGNORECASE)
 _INVALID: Final = '{"status":"invalid_token"}'
-_ANSWER: Final = b"\x01"
 _TRIMMED: Final = "".join(map(chr, range(0x21)))
 """What Java trims from a name. Python would also trim a no-break space, and so make `admin` of another user."""
 _YEAR_10000: Final = 253_402_300_800

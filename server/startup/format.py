@@ -37,7 +37,6 @@ _PROBE_SECONDS: Final = 2.0
 _ANSWER_SECONDS: Final = 30.0
 _CONTROLLERS: Final = 2
 """The endpoint type for controllers in DescribeCluster."""
-_METADATA_TOPIC: Final = "__cluster_metadata"
 
 
 class Formatted(msgspec.Struct, frozen=True):

@@ -1,0 +1,43 @@
+"""Where a service's REST API is, and how to log in to it."""
+
+from __future__ import annotations
+
+import base64
+from typing import Final
+from urllib.parse import unquote, urlsplit
+
+from barnabas.client.errors import ConfigurationError
+from barnabas.client.security import SecuritySettings, security_of
+from barnabas.net.addresses import host_port_text
+from barnabas.net.tls import TlsNetwork
+from barnabas.net.transport import Network, TcpNetwork, Transport
+
+_PORTS: Final = {"http": 80, "https": 443}
+
+
+class HttpEndpoint:
+    """A login in the URL goes before `login`. A bad URL raises ConfigurationError, which has only the hint."""
+
+    def __init__(self, url: str, login: str | None, tls: SecuritySettings | None, hint: str) -> None:
+        try:
+            parts = urlsplit(url)
+            port = parts.port
+        except ValueError:
+            raise ConfigurationError(hint) from None
+        if parts.scheme not in _PORTS or not parts.hostname:
+            raise ConfigurationError(hint)
+        self._address: Final = (parts.hostname, port or _PORTS[parts.scheme])
+        self.authority: Final = host_port_text(*self._address)
+        self.path: Final = parts.path.rstrip("/")
+        self.url: Final = f"{parts.scheme}://{self.authority}{self.path}"
+        """Without the login."""
+        if parts.username is not None:
+            login = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
+        self.headers: Final[list[tuple[str, str]]] = []
+        if login is not None:
+            self.headers.append(("Authorization", f"Basic {base64.b64encode(login.encode()).decode()}"))
+        context = security_of({**(tls or {}), "security_protocol": "SSL"}).tls if parts.scheme == "https" else None
+        self._network: Final[Network] = TcpNetwork() if context is None else TlsNetwork(TcpNetwork(), context)
+
+    async def connect(self) -> Transport:
+        return await self._network.connect(*self._address)
