@@ -4,11 +4,14 @@ import os
 import shutil
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
+from packaging.requirements import Requirement
 
 ROOT = Path(__file__).parents[2]
+PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 PIP = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check", "--no-input"]
 PROGRAM = """
 import barnabas.cli.main
@@ -63,3 +66,21 @@ def test_it_installs_and_says_what_runs(sdist, tmp_path, compiler, validation, s
     assert files
     assert [path for path in files if not (tmp_path / "site" / "barnabas" / path.relative_to(ROOT)).exists()] == []
     assert (records / "_compiled.abi3.so").exists() == (validation == "full")
+
+
+def packages_of(lines, python):
+    for needed in map(Requirement, lines):
+        if needed.marker and not needed.marker.evaluate({"python_version": python}):
+            continue
+        if needed.name != "barnabas":
+            yield f"{needed.name}{needed.specifier}"
+            continue
+        for extra in needed.extras:
+            yield from packages_of(PROJECT["optional-dependencies"][extra], python)
+
+
+@pytest.mark.parametrize("python", ["3.11", "3.14", "3.15"])
+def test_every_package_that_the_extra_all_names_has_a_wheel(python, tmp_path):
+    packages = set(packages_of([*PROJECT["dependencies"], "barnabas[all]"], python))
+    run(*PIP, "download", "--no-deps", "--only-binary=:all:", f"--python-version={python}", *packages, cwd=tmp_path)
+    assert len(list(tmp_path.glob("*.whl"))) == len({Requirement(each).name.lower() for each in packages})
