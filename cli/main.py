@@ -50,6 +50,8 @@ SECTIONS: Final[Mapping[str, Mapping[str, str]]] = {
         "connector": "Connectors, which move data in and out.",
     },
     "Operation": {
+        "apply": "Make topics, users, schemas and connectors as a file says.",
+        "export": "Print such a file for a cluster.",
         "balance": "Even out a cluster.",
         "config": "Settings of topics, brokers and groups.",
         "cluster": "Show brokers, move leaders, unregister brokers.",
@@ -96,6 +98,8 @@ NOUNS: Final[Mapping[str, str]] = {
     "connector": "barnabas.cli.connect.connector",
     "streams": "barnabas.cli.streams.command",
     "sql": "barnabas.cli.sql.command",
+    "apply": "barnabas.cli.declared.apply",
+    "export": "barnabas.cli.declared.export",
     "balance": "barnabas.cli.balance.command",
     "config": "barnabas.cli.cluster.config",
     "cluster": "barnabas.cli.cluster.command",

@@ -8,6 +8,12 @@ from barnabas.operations.balance.planning import Share, left_alone, look_at_idle
 from barnabas.operations.cordon import cordon, is_cordoned, uncordon
 from barnabas.operations.dead_letters.replay import Replay, replay_dead_letters, replay_targets
 from barnabas.operations.dead_letters.survey import DeadLetterCause, DeadLetterSurvey, survey_dead_letters
+from barnabas.operations.declared.applying import ApplyFailed, apply_file, execute_apply, plan_apply
+from barnabas.operations.declared.declaration import Declaration
+from barnabas.operations.declared.exporting import export_yaml
+from barnabas.operations.declared.planning import ApplyPlan, PlanLine
+from barnabas.operations.declared.platform import Platform, open_platform
+from barnabas.operations.declared.reading import read_declaration
 from barnabas.operations.doctor.causes import Cause
 from barnabas.operations.doctor.diagnosis import Diagnosis, diagnose
 from barnabas.operations.doctor.finding import Finding, Severity
@@ -42,6 +48,8 @@ from barnabas.operations.tier.verify import BadObject, VerifiedTopic, verify_buc
 from barnabas.operations.trim import Trim, execute_trim, plan_trim
 
 __all__ = [
+    "ApplyFailed",
+    "ApplyPlan",
     "Backup",
     "BadObject",
     "BucketFailed",
@@ -49,6 +57,7 @@ __all__ = [
     "ClusterLoad",
     "DeadLetterCause",
     "DeadLetterSurvey",
+    "Declaration",
     "Diagnosis",
     "Drained",
     "Finding",
@@ -62,6 +71,8 @@ __all__ = [
     "Notice",
     "OffsetChange",
     "OperationError",
+    "PlanLine",
+    "Platform",
     "Progress",
     "Proposal",
     "Replay",
@@ -78,27 +89,33 @@ __all__ = [
     "Trim",
     "Verification",
     "VerifiedTopic",
+    "apply_file",
     "bucket_contents",
     "cancel_moves",
     "carry_out",
     "cordon",
     "diagnose",
     "drain",
+    "execute_apply",
     "execute_plan",
     "execute_restore",
     "execute_trim",
+    "export_yaml",
     "generate_plan",
     "is_cordoned",
     "left_alone",
     "list_moves",
     "look_at_idle",
     "open_bucket",
+    "open_platform",
+    "plan_apply",
     "plan_drain",
     "plan_for",
     "plan_restore",
     "plan_to_fill",
     "plan_trim",
     "prepare_restore",
+    "read_declaration",
     "read_plan",
     "read_plan_with_directories",
     "replay_dead_letters",

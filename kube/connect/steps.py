@@ -2,17 +2,16 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Literal, TypeAlias
 
 from barnabas.kube.api.objects import Object, seconds_of
 from barnabas.kube.connect.spec import ConnectorSpec, ConnectorStatus, Restarts
 from barnabas.kube.entities.settings import texts_of
 from barnabas.kube.runtime.kinds import Refused, Resource
+from barnabas.operations.declared.connector_plans import fits_mask
 
 Connector: TypeAlias = Resource[ConnectorSpec, ConnectorStatus]
 Step: TypeAlias = Literal["create", "configure", "pause", "resume", "stop", "restart"]
-MASK: Final = "[hidden]"
-"""What workers show for a secret. Importing it would load all of Connect's API into the operator."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,10 +79,5 @@ def _has_config(connector: Connector, shown: Mapping[str, str | None]) -> bool:
     config = config_of(connector)
     is_applied = connector.status.applied_generation == connector.raw["metadata"]["generation"]
     return config.keys() == shown.keys() and all(
-        value == shown[name] or (is_applied and _fits(value, shown[name] or "")) for name, value in config.items()
+        value == shown[name] or (is_applied and fits_mask(value, shown[name] or "")) for name, value in config.items()
     )
-
-
-def _fits(value: str, masked: str) -> bool:
-    first, *rest = masked.split(MASK)
-    return bool(rest) and value.startswith(first) and value.endswith(rest[-1]) and all(each in value for each in rest)

@@ -1,1 +1,1 @@
-"""Makes topics, users, ACLs and quotas what a declaration says: pure plans, and their execution in batches."""
+"""Makes topics, users, quotas, schemas and connectors as declared, for `barnabas apply` and the operator."""

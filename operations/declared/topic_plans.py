@@ -9,11 +9,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from barnabas.client.errors import BrokerError
 from barnabas.metadata.topic_configs import topic_configs
 from barnabas.metadata.topic_names import CLUSTER_METADATA_TOPIC, INTERNAL_TOPICS, reason_invalid
-from barnabas.protocol.errors import WireError
+from barnabas.protocol.errors import ErrorCode, WireError
 
-_THROTTLES: Final = frozenset({"leader.replication.throttled.replicas", "follower.replication.throttled.replicas"})
+THROTTLES: Final = frozenset({"leader.replication.throttled.replicas", "follower.replication.throttled.replicas"})
 """Reassignments set these for a while, so they are no drift."""
 _LONGEST_TEXT: Final = 32767
 
@@ -68,7 +69,7 @@ def plan_topic(wanted: WantedTopic, real: RealTopic | None) -> TopicPlan:
         return TopicPlan(wanted, real, refusals=[reason])
     if real is None:
         return TopicPlan(wanted, real, creates=True)
-    config: dict[str, str | None] = dict.fromkeys(sorted(real.config.keys() - wanted.config.keys() - _THROTTLES))
+    config: dict[str, str | None] = dict.fromkeys(sorted(real.config.keys() - wanted.config.keys() - THROTTLES))
     config |= {name: text for name, text in wanted.config.items() if not _is_same(name, text, real.config.get(name))}
     refusals, count, factors = [], len(real.replicas), set(map(len, real.replicas))
     partitions = None if wanted.partitions == count else wanted.partitions
@@ -82,6 +83,15 @@ def plan_topic(wanted: WantedTopic, real: RealTopic | None) -> TopicPlan:
         refusals.append(f"the topic cannot have fewer replicas than min.insync.replicas={least}")
         replicas = None
     return TopicPlan(wanted, real, False, partitions, replicas, config, refusals)
+
+
+def plan_found(wanted: WantedTopic, found: RealTopic | BrokerError | None) -> TopicPlan:
+    """The plan for the cluster's answer about a topic."""
+    if not isinstance(found, BrokerError):
+        return plan_topic(wanted, found)
+    if found.code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+        return plan_topic(wanted, None)
+    return TopicPlan(wanted, None, refusals=[str(found)])
 
 
 def reason_undeclarable(wanted: WantedTopic) -> str | None:

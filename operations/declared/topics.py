@@ -10,21 +10,40 @@ from barnabas.client.config_kinds import TOPIC
 from barnabas.client.errors import BrokerError
 from barnabas.operations.cordon import is_cordoned
 from barnabas.operations.declared.results import Result
-from barnabas.operations.declared.topic_plans import RealTopic, TopicPlan, WantedTopic, plan_topic, reason_undeclarable
+from barnabas.operations.declared.topic_plans import RealTopic, TopicPlan, WantedTopic, plan_found, reason_undeclarable
 from barnabas.operations.mirror.status import NoMirrorLinks, list_links
 from barnabas.operations.reassignment.placement import proposed
 from barnabas.protocol.errors import ErrorCode
 
 T = TypeVar("T")
 _BATCH: Final = 100
+MOVING: Final = "the topic's replicas are moving"
 
 
 async def plan_topics(admin: Admin, wanted: Sequence[WantedTopic]) -> dict[str, TopicPlan]:
     """The plan for each topic, by name. Changes nothing. Raises ClientError."""
+    real = await observe_topics(admin, [each.name for each in wanted if reason_undeclarable(each) is None])
+    return {each.name: plan_found(each, real.get(each.name)) for each in wanted}
+
+
+async def observe_topics(admin: Admin, names: Sequence[str]) -> dict[str, RealTopic | BrokerError]:
     real: dict[str, RealTopic | BrokerError] = {}
-    for names in _batches([each.name for each in wanted if reason_undeclarable(each) is None]):
-        real |= await _observe(admin, names)
-    return {each.name: _plan(each, real.get(each.name)) for each in wanted}
+    for batch in _batches(names):
+        real |= await _observe(admin, batch)
+    return real
+
+
+async def check_topics(admin: Admin, plans: Sequence[TopicPlan]) -> dict[str, Result]:
+    """What the cluster would say to the new topics, settings and replicas. Changes nothing."""
+    results = {plan.wanted.name: Result() for plan in plans}
+    for new in _batches([plan.wanted for plan in plans if plan.creates]):
+        await _create(admin, new, results, validate_only=True)
+    for configs in _batches([(plan.wanted.name, plan.config) for plan in plans if plan.config]):
+        for name, error in (await admin.alter_configs(TOPIC, dict(configs), validate_only=True)).items():
+            results[name].note(error)
+    if resized := [(plan.wanted.name, plan.real, plan.replicas) for plan in plans if plan.real and plan.replicas]:
+        await _change_replicas(admin, resized, results, validate_only=True)
+    return results
 
 
 async def apply_topics(admin: Admin, plans: Sequence[TopicPlan]) -> dict[str, Result]:
@@ -33,7 +52,7 @@ async def apply_topics(admin: Admin, plans: Sequence[TopicPlan]) -> dict[str, Re
     for new in _batches([plan.wanted for plan in plans if plan.creates]):
         await _create(admin, new, results)
     changed = {plan.wanted.name: plan for plan in plans if plan.real and any(plan.changes())}
-    for name, link in (await _copies(admin) if changed else {}).items():
+    for name, link in (await mirror_copies(admin) if changed else {}).items():
         if changed.pop(name, None):
             results[name].refusals.append(f"the topic follows its source as long as the mirror link {link} copies it")
     for configs in _batches([(name, plan.config) for name, plan in changed.items() if plan.config]):
@@ -49,14 +68,6 @@ async def apply_topics(admin: Admin, plans: Sequence[TopicPlan]) -> dict[str, Re
 
 def _batches(items: Sequence[T]) -> Iterator[Sequence[T]]:
     return (items[start : start + _BATCH] for start in range(0, len(items), _BATCH))
-
-
-def _plan(wanted: WantedTopic, found: RealTopic | BrokerError | None) -> TopicPlan:
-    if not isinstance(found, BrokerError):
-        return plan_topic(wanted, found)
-    if found.code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
-        return plan_topic(wanted, None)
-    return TopicPlan(wanted, None, refusals=[str(found)])
 
 
 async def _observe(admin: Admin, names: Sequence[str]) -> dict[str, RealTopic | BrokerError]:
@@ -77,27 +88,38 @@ async def _observe(admin: Admin, names: Sequence[str]) -> dict[str, RealTopic | 
     return found
 
 
-async def _create(admin: Admin, wanted: Sequence[WantedTopic], results: Mapping[str, Result]) -> None:
+async def _create(
+    admin: Admin, wanted: Sequence[WantedTopic], results: Mapping[str, Result], *, validate_only: bool = False
+) -> None:
     new = [NewTopic(each.name, each.partitions or -1, each.replicas or -1, each.config) for each in wanted]
-    answers = await admin.create_topics(new)
+    answers = await admin.create_topics(new, validate_only=validate_only)
     for topic in wanted:
         if not isinstance(answer := answers[topic.name], BrokerError):
             results[topic.name].topic_id = answer.topic_id
         elif answer.code == ErrorCode.POLICY_VIOLATION and len(wanted) > 1:
-            await _create(admin, [topic], results)  # too many partitions in one request fail all of its topics
+            # too many partitions in one request fail all of its topics
+            await _create(admin, [topic], results, validate_only=validate_only)
         else:
             results[topic.name].note(answer)
 
 
-async def _copies(admin: Admin) -> dict[str, str]:
+async def mirror_copies(admin: Admin) -> dict[str, str]:
     try:
         return {topic.name: link.name for link in await list_links(admin.cluster) for topic in link.copies}
     except NoMirrorLinks:
         return {}
+    except BrokerError as error:
+        if error.code != ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+            raise
+        return {}  # a team needs no rights on the cluster for its own topics
 
 
 async def _change_replicas(
-    admin: Admin, topics: Sequence[tuple[str, RealTopic, int]], results: Mapping[str, Result]
+    admin: Admin,
+    topics: Sequence[tuple[str, RealTopic, int]],
+    results: Mapping[str, Result],
+    *,
+    validate_only: bool = False,
 ) -> None:
     moving = {name for name, _ in await admin.list_partition_reassignments()}
     live = {each.node.id: each.node.rack for each in (await admin.describe_cluster()).brokers if not each.fenced}
@@ -105,13 +127,13 @@ async def _change_replicas(
     for name, real, factor in topics:
         result = results[name]
         if name in moving:
-            result.waits.append("the topic's replicas are moving")
+            result.waits.append(MOVING)
         elif down := {broker for replicas in real.replicas for broker in replicas} - live.keys():
             result.waits.append(f"the replicas change when broker {min(down)} is back")
         elif factor > len(racks):
             result.refusals.append(f"{factor} replicas need as many brokers, and the cluster can use {len(racks)}")
-        else:
+        elif not validate_only:
             current = {(name, index): replicas for index, replicas in enumerate(real.replicas)}
             errors = await admin.alter_partition_reassignments(proposed(current, racks, factor))
             result.note(next(filter(None, errors.values()), None))
-            result.waits.append("the topic's replicas are moving")
+            result.waits.append(MOVING)

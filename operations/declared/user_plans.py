@@ -14,6 +14,7 @@ from barnabas.operations.access.acls import without_effect
 from barnabas.protocol.acls import Acl
 
 MECHANISM: Final = "SCRAM-SHA-512"
+MECHANISMS: Final = ("SCRAM-SHA-256", MECHANISM)
 ITERATIONS: Final = 4099
 
 
@@ -26,6 +27,7 @@ class WantedUser:
     acls: frozenset[Acl] = frozenset()
     quotas: Mapping[str, float] = field(default_factory=dict)
     password_is_new: bool = False
+    mechanisms: Sequence[str] = (MECHANISM,)
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,11 +55,18 @@ class UserPlan:
         """A line for each change."""
         yield from (f"add the ACL `{acl}`" for acl in self.new_acls)
         yield from (f"remove the ACL `{acl}`" for acl in self.old_acls)
-        for name, value in self.quotas.items():
-            yield f"remove {name}" if value is None else f"set {name}={value:.15g}"
+        yield from quota_lines(self.quotas)
         yield from (f"remove the password for {mechanism}" for mechanism in self.old_mechanisms)
         if self.password is not None:
             yield "set the password"
+
+
+def plan_quotas(wanted: Mapping[str, float], real: Mapping[str, float]) -> dict[str, float | None]:
+    return {name: wanted.get(name) for name in sorted({*wanted, *real}) if wanted.get(name) != real.get(name)}
+
+
+def quota_lines(changes: Mapping[str, float | None]) -> list[str]:
+    return [f"remove {name}" if value is None else f"set {name}={value:.15g}" for name, value in changes.items()]
 
 
 def plan_user(wanted: WantedUser, real: RealUser) -> UserPlan:
@@ -66,12 +75,12 @@ def plan_user(wanted: WantedUser, real: RealUser) -> UserPlan:
         return UserPlan(wanted, refusals=["the cluster has no authorizer, so ACLs would have no effect"])
     if refusals := sorted({reason for acl in wanted.acls if (reason := without_effect(acl))}):
         return UserPlan(wanted, refusals=refusals)
-    acls, quotas = real.acls or frozenset(), sorted({*wanted.quotas, *real.quotas})
+    acls = real.acls or frozenset()
     return UserPlan(
         wanted,
         sorted(wanted.acls - acls, key=str),
         sorted(acls - wanted.acls, key=str),
-        {name: wanted.quotas.get(name) for name in quotas if wanted.quotas.get(name) != real.quotas.get(name)},
+        plan_quotas(wanted.quotas, real.quotas),
         [each for each in sorted(real.passwords) if each != MECHANISM or wanted.password is None],
         wanted.password if wanted.password_is_new or real.passwords.get(MECHANISM) != ITERATIONS else None,
     )

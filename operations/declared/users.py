@@ -10,22 +10,36 @@ from barnabas.client.admin import Admin, QuotaEntity
 from barnabas.client.admin.one_by_one import for_each
 from barnabas.client.errors import BrokerError
 from barnabas.operations.declared.results import Result
-from barnabas.operations.declared.user_plans import ITERATIONS, MECHANISM, RealUser, UserPlan, WantedUser, plan_user
+from barnabas.operations.declared.user_plans import ITERATIONS, RealUser, UserPlan, WantedUser, plan_user
 from barnabas.protocol.acls import Acl, AclFilter, AclPermission
 from barnabas.protocol.errors import ErrorCode
 
 
 async def plan_users(admin: Admin, wanted: Sequence[WantedUser]) -> dict[str, UserPlan]:
     """The plan for each user, by name, from three requests. Changes nothing. Raises ClientError."""
-    passwords, quotas, acls = await admin.describe_users(), await admin.describe_quotas(), await _acls(admin)
+    users, nobody = await observe_users(admin)
     plans = {}
     for user in wanted:
-        if isinstance(known := passwords.get(user.name, {}), BrokerError):
-            plans[user.name] = UserPlan(user, refusals=[str(known)])
-        else:
-            own = None if acls is None else frozenset(acls[f"User:{user.name}"])
-            plans[user.name] = plan_user(user, RealUser(known, own, quotas.get(QuotaEntity(user=user.name), {})))
+        real = users.get(user.name, nobody)
+        plans[user.name] = (
+            UserPlan(user, refusals=[str(real)]) if isinstance(real, BrokerError) else plan_user(user, real)
+        )
     return plans
+
+
+async def observe_users(admin: Admin) -> tuple[dict[str, RealUser | BrokerError], RealUser]:
+    """Each user that has a password, an ACL or a quota, and what all others have."""
+    passwords, quotas, acls = await admin.describe_users(), await admin.describe_quotas(), await _acls(admin)
+    names = {*passwords, *(each.user for each in quotas if each.user and each.client_id is None)}
+    names.update(each.removeprefix("User:") for each in acls or () if each.startswith("User:"))
+    users: dict[str, RealUser | BrokerError] = {}
+    for name in sorted(names):
+        if isinstance(known := passwords.get(name, {}), BrokerError):
+            users[name] = known
+        else:
+            own = None if acls is None else frozenset(acls[f"User:{name}"])
+            users[name] = RealUser(known, own, quotas.get(QuotaEntity(user=name), {}))
+    return users, RealUser(acls=None if acls is None else frozenset())
 
 
 async def apply_users(admin: Admin, plans: Sequence[UserPlan]) -> dict[str, Result]:
@@ -55,12 +69,14 @@ async def apply_users(admin: Admin, plans: Sequence[UserPlan]) -> dict[str, Resu
 
 
 async def _finish(admin: Admin, plan: UserPlan) -> None:
-    for acl in sorted(plan.old_acls, key=lambda acl: acl.permission == AclPermission.DENY):
-        await admin.delete_acls(AclFilter(**asdict(acl)))
+    """Old passwords go first: one that is left without ACLs would look like a super user's, which nobody deletes."""
     for mechanism in plan.old_mechanisms:
         await admin.remove_password(plan.wanted.name, mechanism=mechanism)
-    if plan.password is not None:
-        await admin.set_password(plan.wanted.name, plan.password, mechanism=MECHANISM, iterations=ITERATIONS)
+    for acl in sorted(plan.old_acls, key=lambda acl: acl.permission == AclPermission.DENY):
+        await admin.delete_acls(AclFilter(**asdict(acl)))
+    for mechanism in plan.wanted.mechanisms:
+        if plan.password is not None and mechanism not in plan.old_mechanisms:
+            await admin.set_password(plan.wanted.name, plan.password, mechanism=mechanism, iterations=ITERATIONS)
 
 
 async def _acls(admin: Admin) -> defaultdict[str, list[Acl]] | None:

@@ -1,0 +1,1 @@
+"""`barnabas apply` and `barnabas export`: topics, users, quotas, schemas and connectors in one file."""

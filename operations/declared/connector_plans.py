@@ -1,0 +1,62 @@
+"""Compares a wanted connector with the real one. Pure.
+
+Barnabas's workers mask secrets. So a config with secrets carries a slow digest of itself, which shows if they changed.
+A plan names settings but shows no values, because any of them may be a secret.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final, Literal, TypeAlias
+
+from barnabas.operations.declared.declaration import MASK, WantedConnector
+from barnabas.operations.declared.state import RealConnector
+
+Action: TypeAlias = Literal["pause", "resume", "stop"]
+DIGEST: Final = "barnabas.apply.digest"
+_ACTIONS: Final[Mapping[str, Action]] = {"running": "resume", "paused": "pause", "stopped": "stop"}
+
+
+@dataclass(frozen=True, slots=True)
+class ConnectorPlan:
+    """`config` is None if it stays."""
+
+    config: Mapping[str, str] | None = field(default=None, repr=False)
+    creates: bool = False
+    action: Action | None = None
+    changes: Sequence[str] = ()
+    refusals: Sequence[str] = ()
+
+
+def plan_connector(wanted: WantedConnector, real: RealConnector | None, *, reset_secrets: bool) -> ConnectorPlan:
+    shown = {name: value for name, value in (real.config if real else {}).items() if name != DIGEST}
+    kept = [name for name, value in wanted.config.items() if MASK in value]
+    if lacking := [name for name in kept if name not in shown]:
+        return ConnectorPlan(refusals=[f"there is no {name} to keep: give its secret" for name in lacking])
+    config = {name: shown[name] if name in kept else value for name, value in wanted.config.items() if name != DIGEST}
+    if real is None:
+        return ConnectorPlan(config, True, changes=[f"create the connector, {wanted.state or 'running'}"])
+    unequal = [name for name, value in config.items() if value != shown.get(name)]
+    masked = [name for name in unequal if fits_mask(config[name], shown.get(name, ""))]
+    changes = [f"{'change' if name in shown else 'set'} {name}" for name in unequal if name not in masked]
+    changes += [f"remove {name}" for name in shown if name not in config]
+    if masked and (changes or reset_secrets or real.config.get(DIGEST) != with_digest(config)[DIGEST]):
+        changes.append(f"send the secrets: {', '.join(masked)}")
+    is_settled = wanted.state == (real.state if real.state in _ACTIONS else "running")
+    action = None if wanted.state is None or is_settled else _ACTIONS[wanted.state]
+    lines = [*changes, f"{action} the connector"] if action else changes
+    return ConnectorPlan(config if changes else None, False, action, lines)
+
+
+def with_digest(config: Mapping[str, str]) -> dict[str, str]:
+    text = json.dumps(sorted(config.items())).encode()
+    return {**config, DIGEST: hashlib.scrypt(text, salt=config["name"].encode(), n=1 << 14, r=8, p=1, dklen=8).hex()}
+
+
+def fits_mask(value: str, masked: str) -> bool:
+    """Whether a worker may show this value so."""
+    first, *rest = masked.split(MASK)
+    return bool(rest) and value.startswith(first) and value.endswith(rest[-1]) and all(each in value for each in rest)

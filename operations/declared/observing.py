@@ -1,0 +1,71 @@
+"""Reads the state that a declaration is about. A section that the file lacks needs no permission and no service."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from barnabas.client.admin import Admin, QuotaEntity
+from barnabas.client.admin.one_by_one import for_each
+from barnabas.client.errors import BrokerError, ClientError
+from barnabas.operations.access.acls import authorizer_of
+from barnabas.operations.declared.declaration import MASK, Declaration
+from barnabas.operations.declared.platform import Platform, caller_of, can_log_in, registry_of, workers_of
+from barnabas.operations.declared.state import RealAccess, State
+from barnabas.operations.declared.subjects import observe_schemas
+from barnabas.operations.declared.topics import mirror_copies, observe_topics
+from barnabas.operations.declared.users import observe_users
+from barnabas.protocol.errors import ErrorCode
+
+
+async def observe(platform: Platform, wanted: Declaration, sections: Collection[str]) -> State:
+    admin, state = platform.admin, State()
+    if "topics" in sections or "users" in sections:
+        state = replace(state, topic_names={each.name for each in await admin.list_topics()})
+    if "topics" in sections:
+        state = replace(state, topics=await observe_topics(admin, [*wanted.topics]), copies=await mirror_copies(admin))
+    if "users" in sections:
+        state = replace(state, access=await _with_logins(platform, wanted, await observe_access(platform)))
+    if "quotas" in sections:
+        state = replace(state, quotas=await observe_quotas(admin))
+    if "schemas" in sections:
+        state = replace(state, schemas=await observe_schemas(registry_of(platform), wanted))
+    if "connectors" in sections:
+        state = replace(state, connectors=await workers_of(platform).observe())
+    return state
+
+
+async def observe_quotas(admin: Admin) -> dict[QuotaEntity, dict[str, float]]:
+    found = await admin.describe_quotas()
+    return {entity: limits for entity, limits in found.items() if not entity.user or entity.client_id is not None}
+
+
+async def observe_access(platform: Platform) -> RealAccess:
+    found, nobody = await observe_users(platform.admin)
+    users = {}
+    for name, user in found.items():
+        if isinstance(user, BrokerError):
+            raise user
+        users[name] = user
+    access = RealAccess(users, nobody.acls is not None, caller=caller_of(platform.security))
+    try:
+        return replace(access, rules=await authorizer_of(platform.admin))
+    except BrokerError as error:
+        if error.code != ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+            raise
+        return access  # the guards are stricter if they know no super users
+
+
+async def _with_logins(platform: Platform, wanted: Declaration, access: RealAccess) -> RealAccess:
+    passwords = {
+        (name, mechanism): user.password
+        for name, user in wanted.users.items()
+        if user.password and user.password != MASK and name in access.users
+        for mechanism in access.users[name].passwords
+    }
+    logins = {}
+    for key, works in (await for_each(passwords, lambda key: can_log_in(platform, *key, passwords[key]))).items():
+        if isinstance(works, ClientError):
+            raise works
+        logins[key] = works
+    return replace(access, logins=logins)

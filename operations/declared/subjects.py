@@ -1,0 +1,124 @@
+"""Finds, checks and registers declared schemas. Only the registry judges whether two texts are the same schema."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Mapping
+from dataclasses import replace
+from typing import TypeVar
+
+import trio
+
+from barnabas.client.errors import SchemaRegistryError
+from barnabas.client.schemas.rest import SchemaRegistry
+from barnabas.client.schemas.schema import Reference, Schema
+from barnabas.operations.declared.declaration import DEFAULT_LEVEL, Declaration, WantedVersion
+from barnabas.operations.declared.planning import ApplyPlan
+from barnabas.operations.declared.state import RealSchemas
+from barnabas.operations.errors import OperationError
+from barnabas.operations.schemas.reasons import read_reasons
+from barnabas.operations.schemas.subjects import own_level, set_level
+
+T = TypeVar("T")
+Numbers = Mapping[tuple[str, int], int]
+
+
+async def observe_schemas(registry: SchemaRegistry, wanted: Declaration) -> RealSchemas:
+    latest, levels = {}, {}
+    for name, level in wanted.subjects.items():
+        if versions := await _if_found(registry.versions(name)):
+            latest[name] = max(versions)
+        if level is not None:
+            levels[name] = await own_level(registry, name) or DEFAULT_LEVEL
+    numbers: dict[tuple[str, int], int] = {}
+    for version in wanted.versions:
+        schema = await _resolved(registry, version, numbers) if version.subject in latest else None
+        if schema and (number := await _number_of(registry, version.subject, schema)):
+            numbers[version.subject, version.entry] = number
+    names = await registry.subjects() if wanted.scope.patterns else []
+    others = [name for name in names if name in wanted.scope and name not in wanted.subjects]
+    return RealSchemas(latest, levels, numbers, {name: await _users_of(registry, name) for name in others})
+
+
+async def objections_to(registry: SchemaRegistry, plan: ApplyPlan, version: WantedVersion) -> list[str]:
+    """A registry cannot judge a schema by references, versions or a level that it does not have yet."""
+    name, real = version.subject, plan.state.schemas
+    for each in version.references:
+        is_coming = each.entry or any(new.subject == each.subject for new in plan.steps.versions)
+        if not is_coming and not await _if_found(registry.version(each.subject, each.version or "latest")):
+            return [f"it refers to {each.subject}, version {each.version or 'latest'}, which does not exist"]
+    if (schema := await _resolved(registry, version, real.numbers)) is None:
+        return []
+    try:
+        answer = await _if_found(registry.check(name, schema))
+    except SchemaRegistryError as error:
+        if error.retriable:
+            raise
+        return [str(error)]
+    is_next = version.entry == 1 or (name, version.entry - 1) in real.numbers
+    is_binding = name not in real.latest or (is_next and version.checked and name not in plan.steps.levels)
+    if answer is None or answer.is_compatible or not is_binding:
+        return []
+    reasons = read_reasons(answer.reasons, schema.text).reasons
+    return [f"the registry refuses it: {'; '.join(map(str, reasons)) or 'it is not compatible'}"]
+
+
+async def change_level(registry: SchemaRegistry, subject: str, level: str | None) -> None:
+    await set_level(registry, subject, None if level == DEFAULT_LEVEL else level)
+
+
+async def register(registry: SchemaRegistry, version: WantedVersion, level: str | None, numbers: Numbers) -> int:
+    """Returns the number that the version got."""
+    if (schema := await _resolved(registry, version, numbers)) is None:
+        raise OperationError("it refers to a version that does not exist")
+    try:
+        if not version.checked:
+            await change_level(registry, version.subject, "NONE")
+        await registry.register(version.subject, schema)
+    finally:
+        if not version.checked:
+            with trio.CancelScope(shield=True):
+                await change_level(registry, version.subject, level)
+    for pause in 0, 0.1, 0.5, 2, 5:  # a follower may not have read it yet
+        await trio.sleep(pause)
+        if number := await _number_of(registry, version.subject, schema):
+            return number
+    raise OperationError("the registry took the schema, but does not find it")
+
+
+async def _resolved(registry: SchemaRegistry, version: WantedVersion, numbers: Numbers) -> Schema | None:
+    """None if the registry lacks a version that it refers to."""
+    references = []
+    for each in version.references:
+        if each.entry:
+            number = numbers.get((each.subject, each.entry))
+        else:
+            found = await _if_found(registry.version(each.subject, each.version or "latest"))
+            number = found.version if found else None
+        if number is None:
+            return None
+        references.append(Reference(each.name, each.subject, number))
+    return replace(version.schema, references=tuple(references))
+
+
+async def _number_of(registry: SchemaRegistry, subject: str, schema: Schema) -> int | None:
+    """An invalid schema has none, and `objections_to` says what is wrong with it."""
+    for normalize in False, True:
+        if found := await _if_found(registry.look_up(subject, schema, normalize=normalize), also=422):
+            return found.version
+    return None
+
+
+async def _users_of(registry: SchemaRegistry, subject: str) -> set[str]:
+    ids = {
+        each for number in await registry.versions(subject) for each in await registry.referenced_by(subject, number)
+    }
+    return {name for each in ids for name, _ in await registry.uses(each)}
+
+
+async def _if_found(call: Awaitable[T], also: int | None = None) -> T | None:
+    try:
+        return await call
+    except SchemaRegistryError as error:
+        if error.status not in (404, also):
+            raise
+        return None
