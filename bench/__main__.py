@@ -26,6 +26,7 @@ from bench.scenarios.connect import CONNECT_TABLE
 from bench.scenarios.console import console
 from bench.scenarios.moves import ReassignRun
 from bench.scenarios.permissions import permissions
+from bench.scenarios.platform import PLATFORM_TABLE
 from bench.scenarios.queues import QUEUE_TABLE
 from bench.scenarios.registry import registry
 from bench.scenarios.tiered import TIERED_TABLE
@@ -61,7 +62,7 @@ def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         "python -m bench", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parts = (QUEUE_TABLE, TIERED_TABLE, STREAMS_TABLE, SQL_TABLE, CONNECT_TABLE, MIRROR_TABLE)
+    parts = (QUEUE_TABLE, TIERED_TABLE, STREAMS_TABLE, SQL_TABLE, CONNECT_TABLE, MIRROR_TABLE, PLATFORM_TABLE)
     names = (*DEFAULT, *GROUPS, *parts, *scenarios())
     add = parser.add_argument
     add("--only", nargs="+", choices=names, default=DEFAULT, metavar="NAME", help=", ".join(names))

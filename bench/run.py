@@ -16,7 +16,7 @@ from bench import turns
 from bench.clients.comparison import python_clients
 from bench.report.results import Figures, Results
 from bench.report.tables import CLIENT_TABLE, MIRROR_TABLE, NODE_TABLE, SQL_TABLE, STREAMS_TABLE, memory_title
-from bench.scenarios import connect, lifecycle, mirror, queues, tiered
+from bench.scenarios import connect, lifecycle, mirror, platform, queues, tiered
 from bench.servers.cluster import NodeFailure
 from bench.servers.contenders import BARNABAS, LIMIT, PURE, Contender
 from bench.sql import comparison as sql
@@ -95,6 +95,9 @@ class Run:
         if MIRROR_TABLE in names:
             with self._step(MIRROR_TABLE):
                 mirror.compare(compiled, partial(self.results.column, MIRROR_TABLE), small=self.small)
+        if platform.PLATFORM_TABLE in names:
+            with self._step(platform.PLATFORM_TABLE):
+                self._add(platform.PLATFORM_TABLE, platform.compare(compiled))
         for name, scenario in more.items():
             for contender in compiled:
                 if name in names and not (name in ONLY_BARNABAS and contender.name != BARNABAS):

@@ -38,8 +38,26 @@ def peak_rss_of(pid: int) -> float:
     return _megabytes(pid, "VmHWM:")
 
 
-def _megabytes(pid: int, field: str) -> float:
-    for line in Path(f"/proc/{pid}/status").read_text().splitlines():
+def pss_of(pid: int) -> float:
+    """Resident memory in MB, with each shared page divided among its processes. So the figures can be added."""
+    return _megabytes(pid, "Pss:", "smaps_rollup")
+
+
+def family_of(pid: int) -> list[int]:
+    """The process and all its descendants."""
+    children: dict[int, list[int]] = {}
+    for stat in Path("/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the process has just ended
+            parent = int(stat.read_bytes().rpartition(b")")[2].split()[1])
+            children.setdefault(parent, []).append(int(stat.parent.name))
+    family = [pid]
+    for member in family:
+        family.extend(children.get(member, ()))
+    return family
+
+
+def _megabytes(pid: int, field: str, file: str = "status") -> float:
+    for line in Path(f"/proc/{pid}/{file}").read_text().splitlines():
         if line.startswith(field):
             return int(line.split()[1]) / 1024
     raise ProcessLookupError(f"process {pid} is gone")
