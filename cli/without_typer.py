@@ -7,6 +7,7 @@ id and its descriptors.
 
 from __future__ import annotations
 
+import gc
 import json
 import os
 import sys
@@ -76,6 +77,7 @@ def main(arguments: Sequence[str]) -> NoReturn:
 
 
 def _dev(layout: str, restart: bool, fresh: bool) -> int:
+    gc.disable()  # until `preload`: imports make little garbage, and looking for it takes a sixth of their time
     from barnabas.local.layout import Layout  # noqa: PLC0415 - 25 ms of every other command
     from barnabas.local.run import run as run_cluster  # noqa: PLC0415 - 0.3 s of every other command
 

@@ -372,10 +372,12 @@ class Layout:
         """The nodes that have no data yet."""
         return [node for node in self.nodes if not node.data_directory.exists()]
 
-    def take_back(self, made: Iterable[NodeSpec]) -> None:
+    def take_back(self, made: Iterable[NodeSpec], *, with_bucket: bool = False) -> None:
         """Undo a failed first start. Deletes only the files that it created, and keeps the nodes' logs."""
         for node in made:
             shutil.rmtree(node.data_directory, ignore_errors=True)
+        if with_bucket:
+            shutil.rmtree(self.directory / BUCKET_FOLDER, ignore_errors=True)
         self.cluster_file.unlink(missing_ok=True)
         self.identity_file.unlink(missing_ok=True)
 

@@ -69,6 +69,7 @@ def preload() -> None:
     for message, version in FIRST_MESSAGES:
         codec.prepare(message, version)
     gc.freeze()  # a collection writes to the objects that it examines, so each node would copy their pages
+    gc.enable()
 
 
 def _only_role(settings: Settings) -> Role:

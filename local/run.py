@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Literal
 
 from barnabas.local.delay import Delay
 from barnabas.local.errors import LayoutError, NodeDidNotStart
-from barnabas.local.layout import HOST, Layout, NodeSpec, make_directory
+from barnabas.local.layout import BUCKET_FOLDER, HOST, Layout, NodeSpec, make_directory
 from barnabas.local.node import preload, run_node
 from barnabas.local.screen import Screen
 from barnabas.local.services import SERVICES
@@ -59,6 +59,7 @@ def run(
         if fresh:
             layout.forget()
         is_new, missing = not layout.identity_file.exists(), layout.missing()
+        had_bucket = (layout.directory / BUCKET_FOLDER).exists()
         try:
             for_clients = prepare(layout)
             for name in layout.services:
@@ -74,7 +75,7 @@ def run(
                 supervisor.run(refresh, when_ready=for_clients)
         except (LayoutError, SettingsError, NodeDidNotStart):
             if is_new:
-                layout.take_back(missing)  # so that it can be started with other options
+                layout.take_back(missing, with_bucket=not had_bucket)  # so that it can be started with other options
             raise
         if owner == "of the directory too" and supervisor.is_abandoned:
             shutil.rmtree(layout.directory, ignore_errors=True)

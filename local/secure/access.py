@@ -92,6 +92,10 @@ class ClientAccess:
         module = "org.apache.kafka.common.security.scram.ScramLoginModule"
         return f'{module} required username="{self.username}" password="{self.password}";'
 
+    def store_settings(self) -> dict[str, str]:
+        """The settings with which `barnabas registry` reaches the cluster."""
+        return self.service_settings("kafkastore.")
+
     def service_settings(self, prefix: str = "") -> dict[str, str]:
         """The settings with which a service reaches the cluster."""
         settings = {

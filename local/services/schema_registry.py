@@ -41,7 +41,7 @@ class SchemaRegistry(Service):
             "ssl.keystore.type": "PEM",
             "ssl.keystore.location": str(site.security_directory / NODE_FILE),
             "barnabas.http.users.file": str(users),
-            **login_of(self.role, site.access).service_settings("kafkastore."),
+            **login_of(self.role, site.access).store_settings(),
         }
 
     def grants(self, overrides: Mapping[str, str]) -> Sequence[Grant]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shlex
+import socket
 import ssl
 from pathlib import Path
 
@@ -90,3 +91,11 @@ def test_a_line_passes_all_parts_of_a_secure_platform(tmp_path: Path, monkeypatc
         must("topic create forbidden")
         must("connector create other --file source.json --config topic=forbidden")
         eventually(lambda: "AUTHORIZATION" in run_here("connector", "status", "other").stdout)
+
+
+def test_a_taken_port_of_a_service_leaves_no_cluster(tmp_path: Path) -> None:
+    port = free_base_port(1, 1, services=list(SERVICES))
+    with socket.create_server(("127.0.0.1", port + 197)), Dev(tmp_path, "--all", base_port=port) as dev:
+        assert "--base-port" in dev.errors.wait_for("connect-203 did not start")
+        assert dev.process.wait(SECONDS) == 1
+    assert not (tmp_path / "remote-storage").exists(), "it would turn tiered storage on for the next cluster"
