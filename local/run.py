@@ -171,7 +171,7 @@ def _run_child(layout: Layout, node: NodeSpec, channel: int) -> int:
         role: Role = "broker" if node.role == "broker" else "controller"
         return run_node(role, node.config_file, layout.node_overrides, channel=channel)
     if layout.secure:
-        from barnabas.local.services.enrolment import enrol  # noqa: PLC0415 - needs the extra `security`
+        from barnabas.local.enrolment import enrol  # noqa: PLC0415 - needs the extra `security`
 
         try:
             enrol(layout, node, node.service)
