@@ -71,19 +71,13 @@ class Workers(ConnectClient):
             await self.change_state(name, plan.action)
 
     async def _configure(self, name: str, config: Mapping[str, str], first_state: str | None) -> None:
-        sent = await self._marked(config) if _masked(config) else config
+        sent = with_digest(config) if _masked(config) else config
         if first_state in ("paused", "stopped"):
             answer = await self.create(name, sent, initial_state=first_state.upper())
         else:
             answer = await self.put(name, sent)
-        has_typed_secret = not _masked(config) and MASK in str(answer)
-        if has_typed_secret and DIGEST in (marked := await self._marked(config)):
-            await self.put(name, marked)
-
-    async def _marked(self, config: Mapping[str, str]) -> Mapping[str, str]:
-        """A worker that refuses the digest gets none. Each plan then says that it sends the secrets."""
-        marked = with_digest(config)
-        return config if any(DIGEST in each for each in await self.objections(marked)) else marked
+        if DIGEST not in sent and MASK in str(answer):  # a secret that only its class knows as one
+            await self.put(name, with_digest(config))
 
     async def _passwords_of(self, plugin: str) -> list[str]:
         try:

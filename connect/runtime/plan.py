@@ -104,6 +104,7 @@ class Reading:
         self._lends_login: Final = trusted or worker.lends_login
         self._config: Final = self._resolved(config, trusted)
         self._unread: Final = dict(self._config)
+        self._unread.pop("barnabas.apply.digest", None)  # only `barnabas apply` reads it
         self.plan: Final = self._read()
 
     def _resolved(self, config: Mapping[str, str], trusted: bool) -> dict[str, str]:

@@ -26,6 +26,8 @@ async def observe(platform: Platform, wanted: Declaration, sections: Collection[
         state = replace(state, topics=await observe_topics(admin, [*wanted.topics]), copies=await mirror_copies(admin))
     if "users" in sections:
         state = replace(state, access=await _with_logins(platform, wanted, await observe_access(platform)))
+    elif "quotas" in sections:
+        state = replace(state, access=await _with_rules(platform, RealAccess()))
     if "quotas" in sections:
         state = replace(state, quotas=await observe_quotas(admin))
     if "schemas" in sections:
@@ -47,7 +49,11 @@ async def observe_access(platform: Platform) -> RealAccess:
         if isinstance(user, BrokerError):
             raise user
         users[name] = user
-    access = RealAccess(users, nobody.acls is not None, caller=caller_of(platform.security))
+    return await _with_rules(platform, RealAccess(users, nobody.acls is not None))
+
+
+async def _with_rules(platform: Platform, access: RealAccess) -> RealAccess:
+    access = replace(access, caller=caller_of(platform.security))
     try:
         return replace(access, rules=await authorizer_of(platform.admin))
     except BrokerError as error:

@@ -135,7 +135,8 @@ class _Planner:
             mild = _without_removals(whole)
             self._change("quota", entity, quota_lines(mild))
             removals = [f"remove {key}" for key in whole if key not in mild]
-            if chosen := whole if self._remove("quota", entity, removals) else mild:
+            guard = guards.reason_vital(entity.user, self._state.access) if entity.user else None
+            if chosen := whole if self._remove("quota", entity, removals, guard) else mild:
                 self._steps.quotas[entity] = chosen
 
     def schemas(self) -> None:

@@ -69,14 +69,20 @@ async def apply_users(admin: Admin, plans: Sequence[UserPlan]) -> dict[str, Resu
 
 
 async def _finish(admin: Admin, plan: UserPlan) -> None:
-    """Old passwords go first: one that is left without ACLs would look like a super user's, which nobody deletes."""
-    for mechanism in plan.old_mechanisms:
-        await admin.remove_password(plan.wanted.name, mechanism=mechanism)
+    """The order lets the next plan see what is left after a crash.
+
+    A password without ACLs would look like a super user's, and an old mechanism may be the only one that shows drift.
+    """
+    name, is_leaving = plan.wanted.name, plan.password is None
+    for mechanism in plan.old_mechanisms if is_leaving else ():
+        await admin.remove_password(name, mechanism=mechanism)
     for acl in sorted(plan.old_acls, key=lambda acl: acl.permission == AclPermission.DENY):
         await admin.delete_acls(AclFilter(**asdict(acl)))
     for mechanism in plan.wanted.mechanisms:
         if plan.password is not None and mechanism not in plan.old_mechanisms:
-            await admin.set_password(plan.wanted.name, plan.password, mechanism=mechanism, iterations=ITERATIONS)
+            await admin.set_password(name, plan.password, mechanism=mechanism, iterations=ITERATIONS)
+    for mechanism in () if is_leaving else plan.old_mechanisms:
+        await admin.remove_password(name, mechanism=mechanism)
 
 
 async def _acls(admin: Admin) -> defaultdict[str, list[Acl]] | None:

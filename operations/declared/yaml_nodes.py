@@ -14,7 +14,7 @@ from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.operations.declared.declaration import MASK
 from barnabas.operations.errors import InvalidInput
 
-PLACEHOLDER: Final = re.compile(r"\$(?P<escape>\$)?\{(?P<source>env|file):(?P<name>[^}:|]*)(?P<keep>\|keep)?\}")
+PLACEHOLDER: Final = re.compile(r"\$(?P<escape>\$)?\{(?P<source>env|file):(?P<name>[^}:|]*)(?P<keep>(?:\||:-)[^}]*)?\}")
 _STANDARD: Final = "tag:yaml.org,2002:"
 _NO_TEXT: Final = re.compile("[\0\ud800-\udfff]")
 _SHORTEST_SECRET: Final = 3
@@ -115,8 +115,9 @@ class Node:
 
     def text(self, *, secret: bool = False) -> str:
         """With variables and files filled in. A secret that is to be kept gives MASK."""
-        text = self._checked(PLACEHOLDER.sub(lambda found: self._filled(found, secret), self.literal()))
-        return MASK if secret and MASK in text else text
+        if secret and MASK in self.literal():
+            raise self.wrong(f"{MASK} is a worker's mask; write ${{env:NAME}} or ${{file:PATH}} for the secret")
+        return self._checked(PLACEHOLDER.sub(lambda found: self._filled(found, secret), self.literal()))
 
     def number(self) -> int:
         if not re.fullmatch("[1-9][0-9]{0,8}", text := self.text()):
@@ -167,8 +168,10 @@ class Node:
         if found["escape"]:
             return found[0][1:]
         name = found["name"]
-        if found["keep"] and not secret:
-            raise self.wrong("|keep is only for passwords and the settings of connectors")
+        if found["keep"] not in (None, "|keep"):
+            raise self.wrong(f"{name} can have no default value")
+        if found["keep"] and not (secret and found[0] == found.string):
+            raise self.wrong("|keep must be a whole password, or the whole value of a connector's setting")
         if found["source"] == "env":
             value, lack = self.source.environment.get(name), f"the environment variable {name} is not set, or empty"
         else:

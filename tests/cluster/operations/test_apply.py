@@ -1,0 +1,87 @@
+"""`barnabas apply` and `export` with a secure broker, a registry and a worker."""
+
+import json
+import re
+from dataclasses import replace
+
+import pytest
+import trio
+
+from barnabas.cli.arguments import confirmation
+from barnabas.server.settings.properties import parse_properties
+from barnabas.testing import embedded
+from tests.support.cli.apply_commands import PAGE, Commands, life_of_a_file
+from tests.support.connect.java_worker import distributed_settings
+from tests.support.connect.workers import worker_in_thread
+from tests.support.registry.registry_server import registry_in_thread
+
+
+@pytest.fixture(scope="module")
+def access():
+    with embedded(secure=True) as running:
+        yield running
+
+
+def commands_of(access, directory, *options):
+    file = directory / f"{access.username}.properties"
+    file.write_text(access.properties)
+    return Commands(directory, "--bootstrap", access.bootstrap, "--command-config", str(file), *options)
+
+
+@pytest.mark.long
+def test_the_life_of_a_file(access, tmp_path, monkeypatch):
+    login = {each.name: each.value for each in parse_properties(access.properties)[0]}
+    settings = distributed_settings(access.bootstrap, "workers") | {"barnabas.connect.allowed.paths": str(tmp_path)}
+    settings |= {prefix + name: value for name, value in login.items() for prefix in ("", "consumer.")}
+    with registry_in_thread() as registry, worker_in_thread(settings) as worker:
+        commands = commands_of(access, tmp_path, "--registry", registry, "--connect", worker.url)
+        life_of_a_file(commands, monkeypatch)
+        assert "the internal topic workers-offset" in commands.export("*")
+
+        code = re.search(r"```python\n(.*?)```", PAGE, re.DOTALL)[1]
+        code = code.replace("http://localhost:8081", registry).replace("http://localhost:8083", worker.url)
+        code = code.replace('"localhost:9092"', "access.bootstrap, **access.barnabas")
+        assert "localhost:" not in code
+        commands.file.write_text("topics: {shop.python: }")
+        monkeypatch.chdir(tmp_path)
+        exec(code, names := {"access": access})
+        trio.run(names["deploy"])
+        assert "shop.python" in commands.export()
+
+
+def test_a_team_needs_rights_only_on_its_own_topics(access, tmp_path):
+    (tmp_path / "password").write_bytes(b"s3cret\r\n")
+    commands_of(access, tmp_path).settle(
+        "users: {team: {password: '${file:password}', acls: {allow: all, topic: team.*}}}"
+    )
+    team = commands_of(replace(access, username="team", password="s3cret"), tmp_path)
+    team.settle("topics: {team.a: , team.b: }")
+    answer = json.loads(team.apply("scope: team.*\ntopics: {team.a: {partitions: 7}}", "--delete", "--json").stdout)
+    assert [(each["name"], each["deletes"]) for each in answer["changes"]] == [("team.a", False), ("team.b", True)]
+    refused = json.loads(team.apply("topics: {team.c: , other: }", "--json", code=1).stdout)
+    assert (answer["applied"], refused["applied"], [each["name"] for each in refused["errors"]]) == (
+        True,
+        False,
+        ["other"],
+    )
+    team.apply("topics: {team.c: }", "--check", code=3)
+
+
+def test_only_the_plan_that_was_agreed_is_carried_out(access, tmp_path, monkeypatch):
+    commands, text = commands_of(access, tmp_path), "scope: asked.*\ntopics: {asked.a: }"
+    monkeypatch.setattr(confirmation, "at_terminal", lambda: True)
+    assert "create the topic" in commands.apply(text, stdin="n\n", code=1).stdout
+    assert "made 1 change" in commands.apply(text, stdin="y\n").stdout
+    monkeypatch.setattr(confirmation, "ask", lambda *_, yes: commands.apply("topics: {asked.b: }", "--yes"))
+    assert "has changed" in commands.apply("scope: asked.*\ntopics: {}", "--delete", code=1).stderr
+    commands.apply("topics: {asked.a: , asked.b: }", "--check")
+
+
+def test_a_password_that_the_listener_cannot_test_is_not_set_again(tmp_path, monkeypatch):
+    monkeypatch.setenv("PASSWORD", "s3cret")
+    text = "users: {anna: {password: '${env:PASSWORD}', mechanisms: SCRAM-SHA-256}}"
+    with embedded(secure=True, settings={"sasl.enabled.mechanisms": "SCRAM-SHA-512"}) as access:
+        commands = commands_of(access, tmp_path)
+        commands.settle(text)
+        assert "not compared" in commands.apply(text).stdout
+        assert "made 1 change" in commands.apply(text, "--reset-secrets").stdout

@@ -1,0 +1,1 @@
+"""Files for `barnabas apply`."""
