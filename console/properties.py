@@ -15,6 +15,7 @@ from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.security import security_of
 from barnabas.connect.client import ConnectClient
 from barnabas.console.settings import ClusterSettings, ConsoleSettings, name_for
+from barnabas.registry.rest.login import User, read_users
 from barnabas.server.settings.config_providers import ConfigProviders
 from barnabas.server.settings.properties import BACKSLASH_HINT, may_be_secret
 from barnabas.server.settings.settings import SettingsError
@@ -23,6 +24,7 @@ from barnabas.web import settings as web
 
 BOOTSTRAP: Final = "kafka.bootstrap.servers"
 LOGIN: Final = "barnabas.console.login"
+USERS: Final = "barnabas.http.users.file"
 READ_ONLY: Final = "barnabas.console.read.only"
 HIDDEN: Final = "barnabas.console.hidden.records"
 NAME: Final = "barnabas.console.cluster.name"
@@ -34,6 +36,7 @@ _USER: Final = "basic.auth.user.info"
 DEFAULTS: Final[Mapping[str, str]] = {
     "listeners": "http://127.0.0.1:8080",
     LOGIN: "false",
+    USERS: "",
     READ_ONLY: "false",
     HIDDEN: "",
     NAME: "",
@@ -86,14 +89,17 @@ def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] 
     if not listener.encrypts and (needless := [name for name in given if name.startswith("ssl.")]):
         reader.mistakes.append(f"{needless[0]} is for the console's own listener, which must then begin with https://")
     try:
-        listener.check_exposure(has_login=login, how_to_log_in="give --login")
+        if login and reader.text(USERS):
+            raise ValueError(f"{USERS}: users log in either from this file or with {LOGIN}, and not with both")
+        listener.check_exposure(has_login=login or bool(reader.text(USERS)), how_to_log_in=f"give --login, set {USERS}")
         clusters = [_checked(each, login=login) for each in _clusters(given, clusters, reader.text(NAME))]
     except (ValueError, ConfigurationError) as error:
         reader.mistakes.append(str(error))
+    users = _users(reader)
     settings = ConsoleSettings(
-        tuple(clusters),
+        tuple(replace(each, users=users) for each in clusters),
         listener,
-        login,
+        login or bool(users),
         reader.flag(READ_ONLY),
         reader.texts(HIDDEN),
         reader.number("barnabas.console.session.idle.ms", 1000) / 1000,
@@ -108,6 +114,15 @@ def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] 
     if reader.mistakes:
         raise SettingsError(reader.mistakes)
     return settings
+
+
+def _users(reader: web.Reader) -> Mapping[str, User]:
+    path = reader.text(USERS)
+    try:
+        return read_users(path) if path else {}
+    except (OSError, ValueError) as error:
+        reader.mistakes.append(f"{USERS}: {path}: {error.strerror if isinstance(error, OSError) else error}")
+        return {}
 
 
 def _clusters(given: Mapping[str, str], named: Sequence[ClusterSettings], name: str) -> Sequence[ClusterSettings]:

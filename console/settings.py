@@ -5,10 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from importlib.util import find_spec
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from barnabas.net.addresses import host_of, is_loopback
 from barnabas.web.settings import WebSettings
+
+if TYPE_CHECKING:
+    from barnabas.registry.rest.login import User
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +33,8 @@ class ClusterSettings:
     """The `url` and `tls` of `ConnectClient`. With logins, the user's credentials replace those in the URL."""
     sql: Mapping[str, Any] | None = field(default=None, repr=False)
     """The same for `SqlClient`."""
+    users: Mapping[str, User] = field(default_factory=dict, repr=False)
+    """If there are any, these log in instead of Kafka's users, and `security` stays as it is."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +44,7 @@ class ConsoleSettings:
     clusters: tuple[ClusterSettings, ...]
     web: WebSettings = field(default_factory=WebSettings)
     login: bool = False
-    """Whether users log in with their own Kafka credentials."""
+    """Whether users log in: with their own Kafka credentials, or as one of a cluster's `users`."""
     read_only: bool = False
     hidden_records: tuple[str, ...] = ()
     """The topics whose records nobody sees. `*` stands for any text."""

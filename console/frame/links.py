@@ -39,7 +39,7 @@ class Credentials:
 def client_arguments(cluster: ClusterSettings, credentials: Credentials | None) -> dict[str, Any]:
     """The keyword arguments for any client of this user."""
     arguments = {"client_id": cluster.client_id, **cluster.security}
-    if credentials is not None:
+    if credentials is not None and not cluster.users:
         arguments.pop("sasl_tokenauth", None)
         arguments |= {"sasl_username": credentials.user, "sasl_password": credentials.password}
     return arguments
@@ -47,6 +47,11 @@ def client_arguments(cluster: ClusterSettings, credentials: Credentials | None) 
 
 async def try_login(cluster: ClusterSettings, credentials: Credentials) -> None:
     """Log in on a new connection. Raises AuthenticationFailed, or another ClientError if no broker answers."""
+    if cluster.users:
+        user = cluster.users.get(credentials.user)
+        if user is None or not user.password.matches(credentials.password):
+            raise AuthenticationFailed("the users file does not have this name and password")
+        return
     async with Admin(cluster.bootstrap, timeout=cluster.timeout, **client_arguments(cluster, credentials)) as admin:
         await admin.cluster.refresh([])
 

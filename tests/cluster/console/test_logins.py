@@ -7,6 +7,9 @@ import pytest
 from barnabas.client import Acl, AclOperation, AclResource
 from barnabas.client.blocking import Admin
 from barnabas.client.errors import AuthenticationFailed
+from barnabas.console.properties import LOGIN, USERS, read_settings
+from barnabas.console.settings import ClusterSettings
+from barnabas.server.settings.settings import SettingsError
 from tests.support.console.browser import Browser
 from tests.support.console.running import running_console
 from tests.support.console.sample_area import sample_area
@@ -113,3 +116,22 @@ def test_a_page_that_refreshes_itself_does_not_keep_its_session(start, secure_ka
         refresh = {"x-console-refresh": "1"}
         eventually(lambda: browser.http.get("/test/jobs", headers=refresh).status_code == 204, pause=0.05)
         assert is_out(browser)
+
+
+def test_users_of_a_file_act_with_the_consoles_credentials(secure_kafka, tmp_path):
+    secure_kafka.create_topics(["login-by-file"])
+    own = secure_kafka.access.barnabas
+    given, clusters = {USERS: str(tmp_path / "users")}, [ClusterSettings("test", secure_kafka.bootstrap, own, None, 60)]
+    with pytest.raises(SettingsError, match="No such file"):
+        read_settings(given, clusters)
+    (tmp_path / "users").write_text("anna: right")
+    with pytest.raises(SettingsError, match="not with both"):
+        read_settings(given | {LOGIN: "true"}, clusters)
+    read = read_settings(given, clusters)
+    console = running_console(secure_kafka.bootstrap, areas=[sample_area([])], clusters=read.clusters, login=read.login)
+    with console as url, Browser(url) as browser:
+        browser.log_in("anna", "wrong", 403)
+        browser.log_in(own["sasl_username"], own["sasl_password"], 403)
+        assert is_out(browser)
+        browser.log_in("anna", "right")
+        assert "login-by-file" in browser.get("/sample/topics").html
