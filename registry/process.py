@@ -147,6 +147,8 @@ async def ensure_topic(cluster: Cluster, settings: RegistrySettings) -> None:
         "min.insync.replicas": safety,
         "max.message.bytes": str(max(_USUAL_BYTES, settings.max_characters * _CHARACTER_BYTES)),
     }
+    if replicas == -1:
+        del configs["min.insync.replicas"]  # the brokers' default goes with their replication factor
     topic = NewTopic(settings.topic, 1, replicas, configs)
     created = (await admin.create_topics([topic]))[settings.topic]
     if isinstance(created, BrokerError) and created.code != ErrorCode.TOPIC_ALREADY_EXISTS:

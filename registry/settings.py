@@ -48,7 +48,7 @@ class RegistrySettings:
     address: str = "0.0.0.0:8081"
     topic: str = "_schemas"
     replication_factor: int = 3
-    """Reduced if the cluster has fewer brokers."""
+    """Reduced if the cluster has fewer brokers. -1 is the brokers' default, which is never reduced."""
     timeout: float = 30.0
     """How long a client waits for a change."""
     group: str = "schema-registry"
@@ -111,7 +111,9 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
         bootstrap,
         listener.netloc,
         found[f"{STORE}topic"],
-        number(f"{STORE}topic.replication.factor", 1),
+        -1
+        if found[f"{STORE}topic.replication.factor"].strip() == "-1"
+        else number(f"{STORE}topic.replication.factor", 1),
         number(f"{STORE}timeout.ms", 1) / 1000,
         found["schema.registry.group.id"],
         level,
