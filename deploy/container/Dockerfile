@@ -1,4 +1,5 @@
 # A replacement for Apache Kafka's image. It runs a broker, a controller, or both. See docs/operate/containers.md.
+# It also runs the registry, Connect, SQL and the console. See docs/operate/services.md.
 # From the root of a checkout: docker build -f deploy/container/Dockerfile -t barnabas .
 
 ARG BASE=debian:trixie-slim
@@ -7,7 +8,6 @@ FROM ${BASE} AS build
 RUN apt-get update \
     && apt-get install -y --no-install-recommends gcc git libc6-dev python3-dev python3-venv
 COPY . /src
-# The operator starts the registry, the console, Connect and SQL from its own image.
 ARG EXTRAS=security,tiered,operator,console,connect,sql
 RUN python3 -m venv /opt/barnabas \
     && /opt/barnabas/bin/pip install --no-cache-dir "/src[${EXTRAS}]" \
@@ -34,7 +34,7 @@ USER 1000
 # 9092 is for clients, and 9292 for health, status and metrics.
 EXPOSE 9092 9292
 VOLUME ["/etc/kafka/secrets", "/var/lib/kafka/data", "/mnt/shared/config"]
-# A node is not healthy until it has recovered its logs.
+# A node is not healthy until it has recovered its logs. The services answer the same check.
 HEALTHCHECK --interval=5s --timeout=5s --start-period=10m \
     CMD ["/opt/barnabas/bin/python", "-P", "-m", "barnabas.cli.container", "health"]
 CMD ["/etc/kafka/docker/run"]

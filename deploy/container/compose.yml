@@ -1,5 +1,7 @@
 # Three nodes on one machine: docker compose -f deploy/container/compose.yml up --wait
 # Clients on the machine use localhost:9092,localhost:9093,localhost:9094; other containers use node-1:19092.
+# With `--profile services` before `up`, the registry, Connect, SQL and the console start too. For their login, see
+# docs/operate/services.md.
 
 x-node: &node
   image: barnabas
@@ -19,6 +21,22 @@ x-settings: &settings
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 2
   KAFKA_LOG_DIRS: /var/lib/kafka/data
+
+x-service: &service
+  <<: *node
+  profiles: [services]
+  tmpfs: [/tmp]
+  volumes: ["users:/etc/kafka/secrets:ro"]
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  # Tasks and queries commit before they stop.
+  stop_grace_period: 60s
+  # With fewer brokers, a service's new topics would get fewer replicas.
+  depends_on: &cluster
+    node-1: {condition: service_healthy}
+    node-2: {condition: service_healthy}
+    node-3: {condition: service_healthy}
+    users: {condition: service_completed_successfully}
 
 services:
   node-1:
@@ -46,7 +64,54 @@ services:
     ports: ["9094:9092"]
     volumes: ["node-3:/var/lib/kafka/data"]
 
+  # The passwords are in a volume, because a Compose secret keeps the owner that its file has on the host.
+  users:
+    <<: *node
+    profiles: [services]
+    command: /etc/kafka/services/first-users
+    restart: "no"
+    healthcheck: {disable: true}
+    volumes: ["users:/etc/kafka/secrets"]
+  registry:
+    <<: *service
+    command: >-
+      barnabas registry --config /etc/kafka/services/registry.properties
+      --override kafkastore.bootstrap.servers=node-1:19092,node-2:19092,node-3:19092
+    ports: ["127.0.0.1:8081:8081"]
+  connect:
+    <<: *service
+    command: >-
+      barnabas connect worker --config /etc/kafka/services/connect.properties
+      --override bootstrap.servers=node-1:19092,node-2:19092,node-3:19092
+    ports: ["127.0.0.1:8083:8083"]
+  sql:
+    <<: *service
+    command: >-
+      barnabas sql server --config /etc/kafka/services/sql.properties
+      --override bootstrap.servers=node-1:19092,node-2:19092,node-3:19092
+      --override ksql.schema.registry.url=http://registry:8081
+      --override ksql.schema.registry.basic.auth.user.info=services:$${file:/etc/kafka/secrets/users:services}
+      --override ksql.connect.url=http://connect:8083
+      --override ksql.connect.basic.auth.user.info=services:$${file:/etc/kafka/secrets/users:services}
+    ports: ["127.0.0.1:8088:8088"]
+    volumes: ["users:/etc/kafka/secrets:ro", "sql:/var/lib/kafka/data"]
+    depends_on:
+      <<: *cluster
+      registry: {condition: service_healthy}
+  console:
+    <<: *service
+    command: >-
+      barnabas console --config /etc/kafka/services/console.properties
+      --override kafka.bootstrap.servers=node-1:19092,node-2:19092,node-3:19092
+      --override schema.registry.url=http://registry:8081
+      --override basic.auth.credentials.source=SASL_INHERIT
+      --override connect.url=http://connect:8083
+      --override sql.url=http://sql:8088
+    ports: ["127.0.0.1:8080:8080"]
+
 volumes:
   node-1:
   node-2:
   node-3:
+  users:
+  sql:

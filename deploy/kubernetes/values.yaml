@@ -69,5 +69,50 @@ outside:
   # For the Services, for example external-dns.alpha.kubernetes.io/hostname: broker-$(INDEX).kafka.example.com
   annotations: {}
 
+# The Secret that says who may log in to the services below (docs/operate/services.md). Its key `users` has lines such
+# as `anna: secret`. SQL needs a user called `services`. Each key becomes a file in /etc/kafka/secrets.
+usersSecret: ""
+
+# The chart connects the enabled services to each other. All four take the values that `connect` shows.
+connect:
+  enabled: false
+  replicas: 1
+  settings: {}
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 2Gi}
+  # Another image, with its tag, such as one with a connector's driver. "" is the nodes' image.
+  image: ""
+  envFromSecrets: []
+  serviceAccountName: ""
+  nodeSelector: {}
+  tolerations: []
+  podAnnotations: {}
+
+registry:
+  enabled: false
+  replicas: 1
+  settings: {}
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 1Gi}
+
+sql:
+  enabled: false
+  replicas: 1
+  settings: {}
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
+    limits: {memory: 2Gi}
+
+console:
+  enabled: false
+  # At most 1, because the console keeps its logins in memory.
+  replicas: 1
+  settings: {}
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 1Gi}
+
 # The DNS domain of the Kubernetes cluster.
 clusterDomain: cluster.local

@@ -12,13 +12,14 @@ import yaml
 
 from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.node_checks import check_node
-from tests.support.deploy.chart import CHART, CLUSTER_ID, ZONE, helm, of_kind, pods, render
+from tests.support.deploy.chart import CHART, CLUSTER_ID, SERVICES, WITH_SERVICES, ZONE, helm, of_kind, pods, render
 
 OUTSIDE = ["outside.enabled=true", "outside.type=NodePort", "outside.host=example.com", "outside.port=3109$(INDEX)"]
 VARIANTS = {
     "default": [],
     "small": ["brokers.replicas=1", "controllers.replicas=1", "brokers.antiAffinity=preferred"],
     "outside": OUTSIDE,
+    "services": [*WITH_SERVICES, "connect.envFromSecrets={db}", "sql.nodeSelector.disk=ssd"],
     "classes": ["brokers.storage.className=fast", "brokers.nodeSelector.disk=ssd", "brokers.podAnnotations.a=b"],
 }
 
@@ -98,6 +99,8 @@ def test_disks_grow() -> None:
     [
         ("clusterId=", "barnabas format --random-cluster-id"),
         ("controllers.replicas=2", "replicas"),
+        ("registry.enabled=true", "set usersSecret"),
+        ("console.replicas=2", "replicas"),
         ("brokers.replica=3", "replica"),
         ("brokers.storage.size=much", "size"),
     ],
@@ -132,6 +135,21 @@ def test_every_value_is_explained() -> None:
     assert values.keys() == schema["properties"].keys() - {"global"}
     for name in ("image", "controllers", "brokers", "outside"):
         assert values[name].keys() == schema["properties"][name]["properties"].keys()
+    assert values["connect"].keys() == schema["definitions"]["service"]["properties"].keys()
+
+
+def test_services_restart_no_node() -> None:
+    before, after = render(), render(*WITH_SERVICES)
+    assert [each for each in before if each not in after] == []
+    assert of_kind(before, "Deployment") == {}
+    assert render("usersSecret=null", *(f"{name}=null" for name in SERVICES)) == before  # as with --reuse-values
+
+
+def test_a_service_knows_only_the_enabled_ones() -> None:
+    objects = render(*WITH_SERVICES, "registry.enabled=false", "sql.settings.ksql\\.internal\\.topic\\.replicas=2")
+    files = of_kind(objects, "ConfigMap")
+    assert "registry" not in str(files)
+    assert "ksql.internal.topic.replicas=2" in files["kafka-barnabas-sql"]["data"]["sql.properties"].splitlines()
 
 
 @pytest.mark.parametrize(

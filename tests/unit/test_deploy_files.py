@@ -14,6 +14,7 @@ from barnabas.cli.main import app
 
 SYSTEMD = Path(__file__).parents[2] / "deploy" / "systemd"
 UNIT = SYSTEMD / "barnabas@.service"
+UNITS = sorted(SYSTEMD.glob("*.service"))
 
 
 def test_the_unit_runs_a_command_that_exists() -> None:
@@ -24,12 +25,20 @@ def test_the_unit_runs_a_command_that_exists() -> None:
 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="systemd-analyze is not installed")
-def test_systemd_understands_the_unit(tmp_path: Path) -> None:
+@pytest.mark.parametrize("file", UNITS, ids=lambda file: file.name)
+def test_systemd_understands_the_unit(file: Path, tmp_path: Path) -> None:
     """With a program that is there, because systemd looks for it."""
-    unit = tmp_path / "barnabas@server.service"
-    unit.write_text(UNIT.read_text(encoding="utf-8").replace("/opt/barnabas/bin/barnabas", "/bin/true"))
+    unit = tmp_path / file.name.replace("@", "@server")
+    unit.write_text(file.read_text(encoding="utf-8").replace("/opt/barnabas/bin/barnabas", "/bin/true"))
     done = subprocess.run(
         ["systemd-analyze", "verify", "--man=no", unit], capture_output=True, text=True, timeout=60, check=False
     )
     own = [line for line in done.stderr.splitlines() if "barnabas" in line]
     assert (done.returncode, own) == (0, []), done.stderr
+
+
+def test_each_unit_has_its_own_user_and_the_same_limits() -> None:
+    texts = [file.read_text(encoding="utf-8") for file in UNITS]
+    made = re.findall(r"^u (\S+)", (SYSTEMD / "barnabas.conf").read_text(encoding="utf-8"), re.MULTILINE)
+    assert sorted(re.findall(r"^User=(.*)", "".join(texts), re.MULTILINE)) == sorted(made)
+    assert len({text[text.index("CapabilityBoundingSet=") :] for text in texts}) == 1

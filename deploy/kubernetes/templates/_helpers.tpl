@@ -69,7 +69,12 @@ helm.sh/chart: {{ (index . 0).Chart.Name }}-{{ (index . 0).Chart.Version }}
 {{- range $more := list $values.settings (index $values (printf "%ss" $role)).settings }}
 {{- range $name, $value := $more }}{{ $_ := set $settings $name $value }}{{ end }}
 {{- end }}
-{{- range $name, $value := $settings }}
+{{- include "barnabas.lines" $settings }}
+{{- end -}}
+
+{{/* Settings as the lines of a properties file. */}}
+{{- define "barnabas.lines" -}}
+{{- range $name, $value := . }}
 {{- /* Numbers arrive as floats, and would otherwise be written as 1e+09. */}}
 {{ $name }}={{ if and (kindIs "float64" $value) (eq (floor $value) $value) }}{{ int64 $value }}{{ else }}{{ $value }}{{ end }}
 {{- end }}

@@ -29,6 +29,7 @@ _LINKS: Final = ("bin", "lib", "lib64", "sbin")
 _SIOCGIFFLAGS: Final = 0x8913
 _SIOCSIFFLAGS: Final = 0x8914
 _IFF_UP: Final = 1
+Mount = tuple[Path, str, str]
 
 
 def missing() -> str | None:
@@ -41,14 +42,27 @@ def missing() -> str | None:
 
 
 class Container:
-    """A running container. `read_only`: only /tmp and the volume of /var/lib/kafka/data can be written."""
+    """A running container. `read_only`: only /tmp and the volume of /var/lib/kafka/data can be written.
+
+    With `mounts`, only those of them that are not read-only can. Each is a source, a target and "ro" or "rw".
+    `network` is a process whose network the container joins.
+    """
 
     def __init__(
-        self, directory: Path, command: Sequence[str], variables: Mapping[str, str] = {}, *, read_only: bool = False
+        self,
+        directory: Path,
+        command: Sequence[str],
+        variables: Mapping[str, str] = {},
+        *,
+        read_only: bool = False,
+        mounts: Sequence[Mount] = (),
+        network: int | None = None,
+        workdir: str = "/",
     ) -> None:
         self._variables = {"PATH": PATH, **variables}
-        given = [str(directory), list(command), self._variables, read_only]
-        program = ["unshare", *_NAMESPACES, sys.executable, __file__, json.dumps(given)]
+        given = [str(directory), list(command), self._variables, read_only, mounts, workdir]
+        joining = [] if network is None else ["nsenter", f"--target={network}", "--net"]
+        program = ["unshare", *_NAMESPACES, *joining, sys.executable, __file__, json.dumps(given, default=str)]
         self.process = subprocess.Popen(program, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def __enter__(self) -> Self:
@@ -91,7 +105,7 @@ def _mount(*arguments: str | Path) -> None:
     subprocess.run(["mount", *arguments], check=True)
 
 
-def _prepare(root: Path, *, read_only: bool) -> None:
+def _prepare(root: Path, mounts: Sequence[Mount], *, read_only: bool) -> None:
     """Lay out the root file system. What is mounted goes with the namespace."""
     _mount("--make-rprivate", "/")
     root.mkdir(exist_ok=True)
@@ -101,7 +115,7 @@ def _prepare(root: Path, *, read_only: bool) -> None:
             (root / name).symlink_to(place.readlink())
     for name in ("tmp", "var/lib/kafka/data", "mnt/shared/config"):
         (root / name).mkdir(parents=True)
-        if read_only and name != "mnt/shared/config":
+        if read_only and not mounts and name != "mnt/shared/config":
             _mount("-t", "tmpfs", "tmpfs", root / name)
         os.chown(root / name, USER, USER)
     seen = [Path("/usr"), Path("/dev"), ROOT, Path(sys.base_prefix)]
@@ -121,6 +135,10 @@ def _prepare(root: Path, *, read_only: bool) -> None:
     subprocess.run(["chown", "-R", "-h", f"{USER}:{USER}", root / "etc" / "kafka"], check=True)
     if Path("/etc/ld.so.cache").exists():
         shutil.copy("/etc/ld.so.cache", root / "etc")
+    for source, target, mode in mounts:
+        if not (inside := root / target[1:]).exists():
+            inside.mkdir(parents=True)
+        _mount("--bind", "-o", mode, source, inside)
     if read_only:
         _mount("-o", "remount,ro", root)
 
@@ -133,12 +151,14 @@ def _bring_up_loopback() -> None:
         fcntl.ioctl(any_socket, _SIOCSIFFLAGS, struct.pack("16sh14x", b"lo", flags | _IFF_UP))
 
 
-def _become(directory: str, command: list[str], variables: dict[str, str], read_only: bool) -> None:
+def _become(
+    directory: str, command: list[str], variables: dict[str, str], read_only: bool, mounts: list[Mount], workdir: str
+) -> None:
     root = Path(directory, "root")
-    _prepare(root, read_only=read_only)
+    _prepare(root, mounts, read_only=read_only)
     _bring_up_loopback()
     os.chroot(root)
-    os.chdir("/")
+    os.chdir(workdir)
     os.setgroups([])
     os.setgid(USER)
     os.setuid(USER)

@@ -58,7 +58,7 @@ def test_a_broker_with_its_own_zookeeper_gets_a_controller() -> None:
 def test_the_default_file_and_the_compose_file_are_accepted(tmp_path: Path) -> None:
     services = yaml.safe_load((CONTAINER / "compose.yml").read_text())["services"].values()
     given = [Settings.load(CONTAINER / "etc" / "docker" / "server.properties")]
-    for service in services:
+    for service in (each for each in services if "profiles" not in each):
         variables = {name: str(value) for name, value in service["environment"].items()}
         given.append(Settings.load(None, environment=variables, with_kafka_variables=True))
     for settings in given:

@@ -1,0 +1,75 @@
+{{/* The port of each service that is enabled, as YAML. With --reuse-values, an older release has no such values. */}}
+{{- define "barnabas.services" -}}
+{{- range $role, $port := dict "registry" 8081 "connect" 8083 "sql" 8088 "console" 8080 }}
+{{- if (index $.Values $role | default dict).enabled }}
+{{ $role }}: {{ $port | quote }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* A service's properties file. Call with (list $ "sql"). Settings from the values override the chart's own. */}}
+{{- define "barnabas.serviceProperties" -}}
+{{- $root := index . 0 -}}
+{{- $role := index . 1 -}}
+{{- $prefix := include "barnabas.name" $root -}}
+{{- $ports := include "barnabas.services" $root | fromYaml -}}
+{{- $urls := dict -}}
+{{- range $other, $port := $ports }}{{ $_ := set $urls $other (printf "http://%s-%s:%s" $prefix $other $port) }}{{ end -}}
+{{- $brokers := printf "%s:9092" $prefix -}}
+{{- /* All pods start at once, so a service must not size its topics by the brokers that it happens to find. */ -}}
+{{- $copies := min 3 (int $root.Values.brokers.replicas) -}}
+{{- $users := "/etc/kafka/secrets/users" -}}
+{{- $settings := dict
+    "listeners" (printf "http://0.0.0.0:%s" (index $ports $role))
+    "barnabas.http.users.file" $users
+    "http.listener" "0.0.0.0:9292"
+-}}
+{{- if eq $role "registry" -}}
+{{- $settings = merge $settings (dict
+    "kafkastore.bootstrap.servers" $brokers
+    "kafkastore.topic.replication.factor" -1
+) -}}
+{{- else if eq $role "connect" -}}
+{{- $settings = merge $settings (dict
+    "bootstrap.servers" $brokers
+    "group.id" "connect-cluster"
+    "config.storage.topic" "connect-configs"
+    "offset.storage.topic" "connect-offsets"
+    "status.storage.topic" "connect-status"
+    "config.storage.replication.factor" $copies
+    "offset.storage.replication.factor" $copies
+    "status.storage.replication.factor" $copies
+    "key.converter" "org.apache.kafka.connect.json.JsonConverter"
+    "value.converter" "org.apache.kafka.connect.json.JsonConverter"
+    "exactly.once.source.support" "enabled"
+) -}}
+{{- else if eq $role "sql" -}}
+{{- $settings = merge $settings (dict
+    "bootstrap.servers" $brokers
+    "ksql.internal.listener" "0.0.0.0:8089"
+    "ksql.internal.topic.replicas" $copies
+    "ksql.logging.processing.topic.replication.factor" $copies
+    "ksql.streams.state.dir" "/var/lib/kafka/data/sql"
+    "config.providers" "file"
+    "config.providers.file.class" "org.apache.kafka.common.config.provider.FileConfigProvider"
+) -}}
+{{- range $other, $setting := dict "registry" "ksql.schema.registry" "connect" "ksql.connect" -}}
+{{- with index $urls $other -}}
+{{- $_ := set $settings (print $setting ".url") . -}}
+{{- $_ := set $settings (print $setting ".basic.auth.user.info") (printf "services:${file:%s:services}" $users) -}}
+{{- end -}}
+{{- end -}}
+{{- else -}}
+{{- $host := printf "%s-console.%s" $prefix $root.Release.Namespace -}}
+{{- $settings = merge $settings (dict
+    "kafka.bootstrap.servers" $brokers
+    "barnabas.http.allowed.hosts" (printf "%s-console,%s,%s.svc,%s" $prefix $host $host (include "barnabas.domain" .))
+) -}}
+{{- range $other, $setting := dict "registry" "schema.registry.url" "connect" "connect.url" "sql" "sql.url" -}}
+{{- with index $urls $other }}{{ $_ := set $settings $setting . }}{{ end -}}
+{{- end -}}
+{{- if $urls.registry }}{{ $_ := set $settings "basic.auth.credentials.source" "SASL_INHERIT" }}{{ end -}}
+{{- end -}}
+{{- range $name, $value := (index $root.Values $role).settings }}{{ $_ := set $settings $name $value }}{{ end -}}
+{{- include "barnabas.lines" $settings -}}
+{{- end -}}

@@ -1,0 +1,51 @@
+"""A program that uses each way from one service to another, as the user `admin`. It runs in a container."""
+
+from __future__ import annotations
+
+import json
+import re
+import sys
+
+import httpx
+
+STATEMENTS = """
+CREATE STREAM orders (item STRING) WITH (kafka_topic='orders', partitions=1, value_format='PROTOBUF');
+SET 'auto.offset.reset'='earliest';
+CREATE TABLE totals AS SELECT item, COUNT(*) AS n FROM orders GROUP BY item;
+INSERT INTO orders VALUES ('tea');
+SHOW CONNECTORS;
+"""
+
+
+def good(answer: httpx.Response) -> httpx.Response:
+    assert answer.status_code == 200, (answer.url, answer.status_code, answer.text[-3000:])
+    return answer
+
+
+def tour(urls: dict[str, str], password: str | None, probes: list[str], seconds: float) -> None:
+    with httpx.Client(follow_redirects=True, timeout=seconds) as http:
+        for probe in probes:
+            good(http.get(probe))
+        front = good(http.get(urls["console"]))
+        console = f"{urls['console']}/{front.url.path.split('/')[1]}"
+        if password is not None:
+            assert http.get(f"{urls['registry']}/subjects").status_code == 401
+            assert http.get(f"{urls['connect']}/connectors").status_code == 401
+            assert http.post(f"{urls['sql']}/ksql", json={"ksql": "SHOW TOPICS;"}).status_code == 401
+            assert front.url.path.endswith("/login")
+            [token] = re.findall(r'name="form-token" content="(\w+)"', front.text)
+            good(http.post(f"{console}/login", data={"_token": token, "user": "admin", "password": password}))
+            http.auth = ("admin", password)
+        answers = good(http.post(f"{urls['sql']}/ksql", json={"ksql": STATEMENTS})).json()
+        assert answers[-1]["connectors"] == [], answers
+        waiting = {"barnabas.sql.pull.wait.for.input": "true", "barnabas.sql.pull.timeout.ms": int(seconds * 1000)}
+        query = {"sql": "SELECT * FROM totals;", "properties": waiting}
+        rows = good(http.post(f"{urls['sql']}/query-stream", json=query)).text
+        assert '["tea",1]' in rows, rows
+        for page, word in {"schemas": "orders-value", "connectors": "New connector", "sql/queries": "TOTALS"}.items():
+            text = good(http.get(f"{console}/{page}")).text
+            assert word in text, (page, text[-3000:])
+
+
+if __name__ == "__main__":
+    tour(*json.loads(sys.argv[1]))
