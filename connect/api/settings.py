@@ -179,6 +179,10 @@ class Settings:
             if definition.kind == "path" and (path := getattr(self, definition.attribute)) is not None:
                 yield definition.name, path
 
+    def whole_folders(self) -> Iterator[tuple[str, Path]]:
+        """Like `paths`, for folders in which the plugin may touch any name. The worker must allow all of each."""
+        yield from ()
+
     def borrowed_logins(self) -> Iterator[str]:
         """Each setting that is empty, so that the plugin would use the worker's own login to a cloud.
 

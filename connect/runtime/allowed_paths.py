@@ -26,6 +26,13 @@ class AllowedPaths:
             raise FatalError(f"the worker's {DENIED_PATHS} keeps connectors from {path}")
         return real
 
+    def whole(self, folder: Path) -> Path:
+        """Like `real`, and nothing in the folder may be denied."""
+        real = self.real(folder)
+        if any(_folded(path).is_relative_to(_folded(real)) for path in self._denied):
+            raise FatalError(f"the worker's {DENIED_PATHS} keeps connectors from a part of {folder}")
+        return real
+
 
 def _folded(path: str | Path) -> Path:
     """Some file systems, as on macOS, ignore case."""

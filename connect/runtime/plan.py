@@ -275,10 +275,11 @@ class Reading:
             return None
         earlier = len(self.problems)
         with self._about(prefix):
-            for name, path in settings.paths():
-                if name not in trusted:
-                    with self._about(prefix + name):
-                        self._paths.real(path)
+            for check, paths in (self._paths.real, settings.paths()), (self._paths.whole, settings.whole_folders()):
+                for name, path in paths:
+                    if name not in trusted:
+                        with self._about(prefix + name):
+                            check(path)
         if len(self.problems) == earlier and not self._lends_login:  # to find a login, a plugin may open its files
             advice = f"set it, or lend the worker's own login with {LENDS_LOGIN}=true in its file"
             with self._about(prefix):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from datetime import UTC, tzinfo
+from pathlib import Path
 from typing import Final, Literal
 from zoneinfo import ZoneInfo
 
@@ -44,6 +45,13 @@ _BUCKET_OPTIONS: Final = {
     "secret.access.key": "aws.secret.access.key",
     "session.token": "aws.session.token",
 }
+_NOT_FOR_FOLDERS: Final = (
+    "aws.access.key.id",
+    "aws.secret.access.key",
+    "aws.session.token",
+    "s3.credentials.provider.class",
+    "s3.ssea.name",
+)
 _STORE, _FILES, _FOLDERS = "Store", "Files", "Folders"
 
 
@@ -52,7 +60,9 @@ class S3Settings(Settings):
 
     s3_bucket_name: str = setting("The bucket.", group=_STORE)
     s3_region: str = setting("The bucket's region.", default="us-west-2", group=_STORE)
-    store_url: str = setting("The address of a store other than Amazon's.", default="", group=_STORE)
+    store_url: str = setting(
+        "The address of a store other than Amazon's, or file:///a/folder.", default="", group=_STORE
+    )
     aws_access_key_id: str = setting("The id of the key.", default="", group=_STORE)
     aws_secret_access_key: str = setting("The secret of the key.", default="", secret=True, group=_STORE)
     aws_session_token: str = setting("The token of a temporary key.", default="", secret=True, group=_STORE)
@@ -166,15 +176,28 @@ class S3Settings(Settings):
         except (LookupError, ValueError, OSError):
             raise SettingError("timezone", f"{self.timezone} is not a time zone, such as Europe/Oslo") from None
 
+    @property
+    def is_local(self) -> bool:
+        return self.store_url.startswith("file:")
+
     def location(self) -> BucketLocation:
         given = {option: getattr(self, name.replace(".", "_")) for option, name in _BUCKET_OPTIONS.items()}
-        options = {option: value for option, value in given.items() if value}
+        options = {option: value for option, value in given.items() if value and not self.is_local}
         for name, path in (("s3.bucket.name", ""), ("topics.dir", self.topics_dir.strip("/"))):
             try:
                 location = BucketLocation(f"s3://{self.s3_bucket_name}/{path}", options)
             except LocationError as error:
                 raise SettingError(_BUCKET_OPTIONS.get(error.option, name), error.reason) from None
-        return location
+        if not self.is_local:
+            return location
+        try:
+            return BucketLocation(f"{BucketLocation(self.store_url).url.rstrip('/')}/{location.path}")
+        except LocationError:
+            raise SettingError("store.url", "name a folder by its whole path, as in file:///mnt/archive") from None
+
+    def whole_folders(self) -> Iterator[tuple[str, Path]]:
+        if self.is_local:
+            yield "store.url", Path(self.location().path)
 
     def store_config(self) -> dict[str, str]:
         """Under obstore's names."""
@@ -183,7 +206,7 @@ class S3Settings(Settings):
         return {f"aws_{name}": value for name, value in config.items() if value}
 
     def borrowed_logins(self) -> Iterator[str]:
-        if not self.aws_access_key_id:
+        if not self.aws_access_key_id and not self.is_local:
             yield "aws.access.key.id"
 
     def check(self) -> None:
@@ -198,6 +221,9 @@ class S3Settings(Settings):
             raise SettingError("s3.compression.type", f"this format is compressed by {self.format.lower()}.codec")
 
     def _check_store(self) -> None:
+        for name in _NOT_FOR_FOLDERS if self.is_local else ():
+            if getattr(self, name.replace(".", "_")):
+                raise SettingError(name, "store.url names a folder, which has no keys and no encryption")
         if not re.fullmatch(r"[\w-]*", self.s3_region):  # it becomes part of a host's name
             raise SettingError("s3.region", "give a region such as eu-west-1")
         if self.s3_sse_kms_key_id and self.s3_ssea_name != "aws:kms":

@@ -12,6 +12,7 @@ from barnabas.connect.api import ConnectError, FatalError, Place, RetriableError
 from barnabas.connect.connectors.s3.batch import Batch
 from barnabas.connect.connectors.s3.checkpoints import Checkpoints
 from barnabas.connect.connectors.s3.companions import companions_of
+from barnabas.connect.connectors.s3.folder import ClosedFolder
 from barnabas.connect.connectors.s3.formats import Format, Lines
 from barnabas.connect.connectors.s3.layout import Layout, period_start
 from barnabas.connect.connectors.s3.projection import NewestSchemas
@@ -40,7 +41,10 @@ class S3Sink(Sink[S3Settings]):
     """Writes topics to S3 as files of JSON Lines, Avro or Parquet, exactly once."""
 
     def open_bucket(self) -> Bucket:
-        return CloudBucket(self.settings.location(), self.settings.store_config())
+        location = self.settings.location()
+        if location.scheme == "file":
+            return ClosedFolder(location.path)
+        return CloudBucket(location, self.settings.store_config())
 
     def now_ms(self) -> int:
         return time.time_ns() // 1_000_000
