@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from barnabas.client.queues.leases import ShareRecord as ShareRecord
     from barnabas.client.queues.outcomes import AcknowledgementFailed as AcknowledgementFailed
     from barnabas.client.queues.share_consumer import ShareConsumer as ShareConsumer
+    from barnabas.client.security import SecuritySettings as SecuritySettings
     from barnabas.client.statistics import BrokerStatistics as BrokerStatistics
     from barnabas.client.statistics import ConsumerStatistics as ConsumerStatistics
     from barnabas.client.statistics import Latency as Latency
@@ -104,6 +105,7 @@ _HOMES: Final = {
     "SchemaRegistryError": "errors",
     "SerializationError": "errors",
     "Statistics": "statistics",
+    "SecuritySettings": "security",
     "ShareConsumer": "queues.share_consumer",
     "ShareRecord": "queues.leases",
     "TimedOut": "errors",

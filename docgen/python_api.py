@@ -21,7 +21,6 @@ from barnabas.client.metadata import Node, PartitionView
 from barnabas.client.offsets import ListedOffset
 from barnabas.client.producer.receipts import Receipt
 from barnabas.client.schemas.rest import BlockingRegistry
-from barnabas.client.security import SecuritySettings
 from barnabas.connect import driver
 from barnabas.operations import api as operations
 from barnabas.streams import serdes
@@ -121,7 +120,7 @@ PAGES: Final = (
         "[The client library](../../applications/client.md) has examples.",
         {
             **_named(client, "Producer", "Consumer", *(name for name in _OF_CLIENT if name not in _ERRORS)),
-            **_unexported(Receipt, SecuritySettings),
+            **_unexported(Receipt),
             **_named(client, "ClientError", *_ERRORS),
         },
     ),
