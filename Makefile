@@ -3,7 +3,7 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 PACKAGES := $(filter-out __pycache__,$(patsubst src/barnabas/%/,%,$(wildcard src/barnabas/*/)))
-SOURCES := $(PACKAGES) tests bench deploy docgen setup.py
+SOURCES := $(PACKAGES) tests bench deploy docgen examples setup.py
 BUILT_FROM := pyproject.toml setup.py protocol/records/_compiled.c
 # pip does not compile an editable install. If Python may not write bytecode, each start would then compile everything.
 COMPILE = $(BIN)/python -m compileall -q $(SOURCES)
@@ -13,10 +13,14 @@ SIDE_BY_SIDE = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -q -n $(or $(WOR
 
 .PHONY: simulate simulate-restored simulate-upgrades simulate-permissions simulate-clients simulate-streams
 .PHONY: simulate-connect simulate-sql simulate-mirror fuzz kubernetes-programs
-.PHONY: run test test-long test-proofs proofs lint mutants interop hosts bench format docs messages check clean
+.PHONY: run demo test test-long test-proofs proofs lint mutants interop hosts bench format docs messages check clean
 
 run: $(VENV)/installed
 	$(BIN)/barnabas dev --console
+
+# The whole platform at work on security events. OPTIONS="--rate 1000" passes options: docs/start/security-events.md.
+demo: $(VENV)/installed-all
+	$(BIN)/python examples/security-events/demo.py $(OPTIONS)
 
 # SOAK=60 lets the tests that kill brokers, clients and schema registries go on for this many seconds. These are
 # test_transactions.py and test_registry_kill.py in tests/cluster, and test_client_transactions.py in tests/interop.
@@ -108,6 +112,7 @@ lint: $(VENV)/installed-dev
 	$(BIN)/ruff format --check $(SOURCES)
 	$(BIN)/ruff check $(SOURCES)
 	$(BIN)/mypy
+	MYPYPATH=examples/security-events $(BIN)/mypy examples/security-events
 	$(BIN)/pyright
 	$(BIN)/lint-imports
 
@@ -152,10 +157,15 @@ $(VENV)/installed: $(BUILT_FROM) | $(VENV)/bin/python
 	$(COMPILE)
 	touch $@
 
+$(VENV)/installed-all: $(BUILT_FROM) | $(VENV)/bin/python
+	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '.[all]'
+	$(COMPILE)
+	touch $@ $(VENV)/installed
+
 $(VENV)/installed-dev: $(BUILT_FROM) | $(VENV)/bin/python
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '.[dev]'
 	$(COMPILE)
-	touch $@ $(VENV)/installed
+	touch $@ $(VENV)/installed $(VENV)/installed-all
 
 $(VENV)/installed-docs: $(VENV)/installed-dev
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '.[docs]'
