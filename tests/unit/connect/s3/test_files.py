@@ -290,7 +290,7 @@ def test_only_the_operator_can_lend_the_workers_role(lends, trusted, refused):
         ({"s3.region": "a.example/"}, "s3.region"),
         ({"s3.sse.kms.key.id": "ours"}, "s3.sse.kms.key.id"),
         ({"format.bytearray.extension": "/../a"}, "format.bytearray.extension"),
-        ({"store.url": "file:///tmp"}, "store.url"),
+        ({"store.url": "ftp:///tmp"}, "store.url"),
         ({"s3.bucket.name": "a b"}, "s3.bucket.name"),
         ({"topics.dir": "../x"}, "topics.dir"),
         ({"timezone": "../zone"}, "timezone"),
