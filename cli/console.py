@@ -58,24 +58,31 @@ def console(
     if (advice := missing_extra()) is not None:
         raise CommandError(advice)
     from barnabas.console import program, properties  # noqa: PLC0415 - needs the extra `console`
+    from barnabas.server.service.program import Service, run_service  # noqa: PLC0415 - 0.2 s of the help
 
-    given = properties.read_given(config, override or [])
-    given |= {name: "true" for name, is_on in ((properties.LOGIN, login), (properties.READ_ONLY, read_only)) if is_on}
-    if listen is not None:
-        has_tls = "://" not in listen and given.get("listeners", "").strip().startswith("https://")
-        given["listeners"] = f"https://{listen}" if has_tls else listen
-    if hide_records:
-        given[properties.HIDDEN] = ",".join([given.get(properties.HIDDEN, ""), *hide_records])
     profiles = list(dict.fromkeys([*(profile or ()), *(profile_names() if all_profiles else ())]))
     if all_profiles and not profiles:
         raise UsageError("there are no profiles in barnabas/config.toml")
     if len(profiles) > 1 and (bootstrap or command_config or registry or connect or sql):
         raise UsageError("several profiles exclude --bootstrap, --command-config, --connect, --registry and --sql")
     asked = Asked(bootstrap, timeout, None, command_config)
-    clusters = []
-    if properties.BOOTSTRAP not in given or profiles or registry or connect or sql or asked != Asked():
-        clusters = [_cluster(replace(asked, profile=name), registry, connect, sql) for name in profiles or [None]]
-    raise typer.Exit(program.run_with(given, clusters))
+
+    def prepare(settings: Mapping[str, str]) -> Service:
+        given = dict(settings)
+        given |= {
+            name: "true" for name, is_on in ((properties.LOGIN, login), (properties.READ_ONLY, read_only)) if is_on
+        }
+        if listen is not None:
+            has_tls = "://" not in listen and given.get("listeners", "").strip().startswith("https://")
+            given["listeners"] = f"https://{listen}" if has_tls else listen
+        if hide_records:
+            given[properties.HIDDEN] = ",".join([given.get(properties.HIDDEN, ""), *hide_records])
+        clusters = []
+        if properties.BOOTSTRAP not in given or profiles or registry or connect or sql or asked != Asked():
+            clusters = [_cluster(replace(asked, profile=name), registry, connect, sql) for name in profiles or [None]]
+        return program.prepare(given, clusters)
+
+    raise typer.Exit(run_service(properties.VOCABULARY, prepare, config, override or [], None))
 
 
 def _cluster(asked: Asked, registry: str | None, connect: str | None, sql: str | None) -> ClusterSettings:

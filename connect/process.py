@@ -47,10 +47,14 @@ async def running_worker(
     if settings.idle:
         log.warning("settings have no effect", settings=sorted(settings.idle))
     api = Api(settings.rest)
+
+    def missing() -> list[str]:
+        return ["the brokers"] if api.herder is None else []
+
     try:
         async with Background() as nursery:
             url = await nursery.start(
-                WebServer(api.application(), settings.rest.listener, tls=tls, metrics=metrics).serve
+                WebServer(api.application(), settings.rest.listener, tls=tls, metrics=metrics, missing=missing).serve
             )
             async with worker, Herder.open(worker, settings.worker, settings.rest.worker_id(url)) as herder:
                 _add_metrics(metrics, herder)

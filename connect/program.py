@@ -2,26 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
-from barnabas.client.background import Background
 from barnabas.connect.connector_files import ConnectorFile, read_connector_file
 from barnabas.connect.process import running_worker
-from barnabas.connect.properties import ConnectSettings, read_given, read_settings
+from barnabas.connect.properties import VOCABULARY, read_settings
 from barnabas.connect.runtime.worker import Worker
-from barnabas.net.addresses import is_loopback
-from barnabas.net.transport import TcpNetwork
-from barnabas.server.http.node_listener import bind_pages
-from barnabas.server.logging import get_logger
-from barnabas.server.process import NodeProcess, report, run_process
+from barnabas.server.process import report
+from barnabas.server.service.program import Service, run_service
 from barnabas.server.settings.settings import SettingsError
-from barnabas.server.supervised import tell_supervisor, watch_supervisor
-from barnabas.server.systemd import keep_systemd_informed
-from barnabas.server.tls import TlsListener
-
-log = get_logger("barnabas.connect")
 
 
 def run(
@@ -32,12 +23,26 @@ def run(
     With `standalone`, the files of its first connectors, the worker has no group.
     """
     try:
-        settings = read_settings(read_given(config, overrides), standalone=standalone is not None)
-        connectors = [_connector(path) for path in standalone or ()]
-        tls = TlsListener(settings.process, "connect") if settings.rest.listener.encrypts else None
+        connectors = None if standalone is None else [_connector(path) for path in standalone]
     except SettingsError as error:
         return report(error)
-    return run_process(partial(_main, settings, connectors, tls, channel), settings.process, node="connect")
+    return run_service(VOCABULARY, partial(_prepare, connectors), config, overrides, channel)
+
+
+def _prepare(connectors: Sequence[ConnectorFile] | None, given: Mapping[str, str]) -> Service:
+    settings = read_settings(given, standalone=connectors is not None)
+    listener = settings.rest.listener
+    return Service(
+        "connect.url",
+        settings.process,
+        lambda metrics, tls: running_worker(
+            settings, Worker(settings.worker, metrics=metrics), metrics, connectors or (), tls
+        ),
+        encrypts=listener.encrypts,
+        exposes_passwords=listener.is_overheard,
+        public_url=listener.public_url,
+        details={"group": settings.worker.group_id},
+    )
 
 
 def _connector(path: Path) -> ConnectorFile:
@@ -48,43 +53,3 @@ def _connector(path: Path) -> ConnectorFile:
     if "name" not in connector.config:
         raise SettingsError([f"{path}: the connector has no name"])
     return connector
-
-
-async def _main(
-    settings: ConnectSettings,
-    connectors: Sequence[ConnectorFile],
-    tls: TlsListener | None,
-    channel: int | None,
-    process: NodeProcess,
-) -> None:
-    listener = settings.rest.listener
-    if tls is not None:
-        tls.log_warnings()
-    if not listener.is_https and not is_loopback(listener.host):
-        log.warning("passwords reach the worker unencrypted", advice="listen on https://, or put a proxy before it")
-    missing = ["the brokers"]
-    process.may_end_at_once = lambda: bool(missing)
-    async with Background() as nursery:
-        if channel is None:
-            nursery.start_soon(keep_systemd_informed, lambda: missing, process.stop)
-        else:
-            nursery.start_soon(watch_supervisor, channel, process.stop)
-        pages = await bind_pages(
-            process.settings,
-            TcpNetwork(),
-            process.metrics,
-            lambda: missing,
-            lambda: {"role": "connect", "ready": not missing},
-        )
-        if pages is not None:
-            nursery.start_soon(pages.serve)
-        worker = Worker(settings.worker, metrics=process.metrics)
-        async with running_worker(settings, worker, process.metrics, connectors, tls) as url:
-            missing.clear()
-            process.started()
-            log.info("worker ready", url=url, group=settings.worker.group_id)
-            if channel is None:
-                print(f"ready: connect.url={listener.public_url or url}", flush=True)
-            else:
-                tell_supervisor(channel)
-            await process.stop.wait()

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Final
 
-from barnabas.connect.api.settings import with_prefix
 from barnabas.connect.herder.settings import HerderSettings
 from barnabas.connect.rest import settings as rest
-from barnabas.connect.runtime.settings import resolved
-from barnabas.server.settings.properties import BACKSLASH_HINT, may_be_secret, read_properties
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.service.sources import (
+    OF_LISTENER,
+    OF_PROCESS,
+    Vocabulary,
+    process_settings,
+)
+from barnabas.server.settings.settings import Settings, SettingsError, unknown_setting
 
-_OF_PROCESS: Final = ("barnabas.log.", "http.listener")
-_OF_TLS: Final = "listeners.https."
 _OF_GROUPS: Final = (
     "group.id",
     "config.storage.",
@@ -47,28 +47,11 @@ class ConnectSettings:
     """The settings that are accepted without effect."""
 
 
-def read_given(config: Path, overrides: Sequence[str]) -> dict[str, str]:
-    """The file's settings and the overrides, with `config.providers` resolved. Raises SettingsError."""
-    given = read_unresolved(config, overrides)
-    try:
-        return resolved(given)
-    except ValueError as error:
-        raise SettingsError([str(error)]) from None
+def _has(name: str) -> bool:
+    return name in rest.DEFAULTS or name.startswith((*OF_PROCESS, OF_LISTENER, *_NEEDLESS)) or HerderSettings.has(name)
 
 
-def read_unresolved(config: Path, overrides: Sequence[str]) -> dict[str, str]:
-    """The file's settings and the overrides, as they are written. Raises SettingsError."""
-    try:
-        properties, malformed = read_properties(config)
-    except OSError as error:
-        raise SettingsError([f"{config}: {error.strerror}"]) from None
-    mistakes = [f"{config}:{line.line}: {line.reason}" for line in malformed]
-    mistakes += [f"--override {each}: must be name=value" for each in overrides if "=" not in each]
-    if mistakes:
-        raise SettingsError(mistakes)
-    given = {entry.name: entry.value for entry in properties}
-    given |= {name.strip(): value.strip() for name, _, value in (each.partition("=") for each in overrides)}
-    return given
+VOCABULARY: Final = Vocabulary("connect", [*rest.DEFAULTS, *(each.name for each in HerderSettings.definitions())], _has)
 
 
 def read_settings(given: Mapping[str, str], *, standalone: bool) -> ConnectSettings:
@@ -79,12 +62,12 @@ def read_settings(given: Mapping[str, str], *, standalone: bool) -> ConnectSetti
         mistakes.append("group.id: a worker in a group needs it; `barnabas connect standalone` runs one alone")
     api = rest.read_rest_settings(given, mistakes)
     others = (
-        refused.keys() | rest.DEFAULTS.keys() | {name for name in given if name.startswith((*_OF_PROCESS, _OF_TLS))}
+        refused.keys() | rest.DEFAULTS.keys() | {name for name in given if name.startswith((*OF_PROCESS, OF_LISTENER))}
     )
     worker, problems = HerderSettings.examine({name: value for name, value in given.items() if name not in others})
     if mistakes or worker is None:
         raise SettingsError([*mistakes, *map(str, problems)])
-    process = _process_settings(given, encrypts=api.listener.encrypts)
+    process = process_settings(given, encrypts=api.listener.encrypts)
     return ConnectSettings(worker, api, process, HerderSettings.idle_in_file(given))
 
 
@@ -93,17 +76,6 @@ def _refusal(name: str, *, standalone: bool) -> str | None:
         return f"{name}: a standalone worker has no group; `barnabas connect worker` runs one that has"
     if not standalone and name == "offset.storage.file.filename":
         return f"{name}: a worker in a group keeps offsets in offset.storage.topic; remove it"
-    if name not in rest.DEFAULTS and not HerderSettings.has(name) and may_be_secret(name):
-        return f"a line is not a setting; {BACKSLASH_HINT}"
+    if not _has(name):
+        return unknown_setting(name, VOCABULARY.names)
     return next((f"{name}: {reason}" for start, reason in _NEEDLESS.items() if name.startswith(start)), None)
-
-
-def _process_settings(given: Mapping[str, str], *, encrypts: bool) -> Settings:
-    """As in Kafka, the listener shares the `ssl.` settings of the clients unless it has its own."""
-    tls = with_prefix(given, _OF_TLS)
-    if tls and not encrypts:
-        raise SettingsError([f"{_OF_TLS}{next(iter(tls))}: listeners must then begin with https://"])
-    if encrypts and not tls:
-        tls = {name: value for name, value in given.items() if name.startswith("ssl.")}
-    own = {name: value for name, value in given.items() if name.startswith(_OF_PROCESS)}
-    return Settings.of({"http.listener": "none", **own, **tls})

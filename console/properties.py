@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from difflib import get_close_matches
 from pathlib import Path
 from typing import Any, Final
 
@@ -16,9 +15,12 @@ from barnabas.client.security import security_of
 from barnabas.connect.client import ConnectClient
 from barnabas.console.settings import ClusterSettings, ConsoleSettings, name_for
 from barnabas.registry.rest.login import User, read_users
-from barnabas.server.settings.config_providers import ConfigProviders
-from barnabas.server.settings.properties import BACKSLASH_HINT, may_be_secret
-from barnabas.server.settings.settings import SettingsError
+from barnabas.server.service.sources import (
+    OF_LISTENER,
+    OF_PROCESS,
+    Vocabulary,
+)
+from barnabas.server.settings.settings import SettingsError, unknown_setting
 from barnabas.sql.client import SqlClient
 from barnabas.web import settings as web
 
@@ -52,39 +54,21 @@ DEFAULTS: Final[Mapping[str, str]] = {
 }
 _OF_CLUSTER: Final = (BOOTSTRAP, _REGISTRY, _CONNECT, _SQL, _SOURCE, _USER)
 _SECURITY: Final = ("kafka.security.", "kafka.sasl.", "kafka.ssl.", "schema.registry.ssl.", "connect.ssl.", "sql.ssl.")
-_OF_NODES: Final = ("barnabas.log.", "http.listener", "ssl.")
 _WITH_PASSWORDS: Final = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 
 
-def read_given(config: Path | None, overrides: Sequence[str]) -> dict[str, str]:
-    """The file's settings and the overrides, with `config.providers` resolved. Raises SettingsError."""
-    given = web.read_given(config, overrides)
-    if mistakes := [text for name in given if (text := _unknown(name))]:
-        raise SettingsError(mistakes)
-    try:
-        providers = ConfigProviders(given)
-        return {name: providers.resolve(value) for name, value in given.items()}
-    except ValueError as error:
-        raise SettingsError([f"config.providers: {error}"]) from None
+def _has(name: str) -> bool:
+    prefixes = ("config.providers", "ssl.", OF_LISTENER, *OF_PROCESS, *_SECURITY)
+    return name in DEFAULTS or name in _OF_CLUSTER or name.startswith(prefixes)
 
 
-def _unknown(name: str) -> str:
-    if name in DEFAULTS or name in _OF_CLUSTER or name.startswith(("config.providers", *_SECURITY, *_OF_NODES)):
-        return ""
-    nearest = get_close_matches(name, [*DEFAULTS, *_OF_CLUSTER], n=1)
-    if not nearest and may_be_secret(name):
-        return f"a line is not a setting; {BACKSLASH_HINT}"
-    return f"{name} is not a known setting{f'; did you mean {nearest[0]}?' if nearest else ''}"
-
-
-def node_settings(given: Mapping[str, str]) -> dict[str, str]:
-    """The settings that every kind of node has: for logging, its status pages, and the listener's TLS."""
-    return {"http.listener": "none"} | {name: value for name, value in given.items() if name.startswith(_OF_NODES)}
+VOCABULARY: Final = Vocabulary("console", [*DEFAULTS, *_OF_CLUSTER], _has, client_prefix="kafka.")
 
 
 def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] = ()) -> ConsoleSettings:
     """`clusters` are those that the command's options name. Raises SettingsError with every mistake."""
     reader = web.Reader({**DEFAULTS, **given})
+    reader.mistakes.extend(unknown_setting(name, VOCABULARY.names) for name in given if not _has(name))
     listener, login = web.read_web_settings(reader), reader.flag(LOGIN)
     if not listener.encrypts and (needless := [name for name in given if name.startswith("ssl.")]):
         reader.mistakes.append(f"{needless[0]} is for the console's own listener, which must then begin with https://")

@@ -4,13 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from difflib import get_close_matches
 from typing import Final
 from urllib.parse import urlsplit
 
 from barnabas.client.authentication.jaas_file import JAAS_FILE, jaas_section
+from barnabas.net.addresses import parse_host_port
 from barnabas.registry.compatibility import LEVELS
-from barnabas.server.settings.properties import BACKSLASH_HINT, may_be_secret
+from barnabas.server.service.sources import (
+    OF_LISTENER,
+    OF_PROCESS,
+    Vocabulary,
+)
+from barnabas.server.settings.settings import unknown_setting
 
 STORE: Final = "kafkastore."
 """The prefix of the settings for connecting to Kafka, as in `kafkastore.security.protocol`."""
@@ -35,7 +40,7 @@ _DEFAULTS: Final[Mapping[str, str]] = {
 _OF_ELECTIONS: Final = ("leader.eligibility", "master.eligibility", "host.name", "inter.instance.", f"{STORE}group.id")
 """The other registries elect one node to write. Here every node writes, so these settings have no effect."""
 _SECURITY: Final = (f"{STORE}security.", f"{STORE}ssl.", f"{STORE}sasl.")
-_OF_NODES: Final = ("barnabas.log.", "http.listener", "ssl.")
+_OF_NODES: Final = (*OF_PROCESS, OF_LISTENER, "ssl.")
 _CLIENT_AUTH: Final = {"true": "required", "false": "none"}
 """Confluent's registry has these values for `ssl.client.auth`, and Kafka's values for `ssl.client.authentication`."""
 
@@ -74,7 +79,7 @@ class RegistrySettings:
 
 def read_settings(given: Mapping[str, str]) -> RegistrySettings:
     """Settings from the lines of a file. ValueError names every mistake, one per line."""
-    mistakes = [text for name in given if (text := _unknown(name))]
+    mistakes = [unknown_setting(name, _DEFAULTS) for name in given if not _has(name)]
     found = {**_DEFAULTS, **given}
 
     def number(name: str, least: int) -> int:
@@ -92,8 +97,9 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
     level = found["schema.compatibility.level"].upper()
     if level not in LEVELS:
         mistakes.append(f"schema.compatibility.level: {level!r} is none of {', '.join(LEVELS)}")
-    listener = urlsplit(found["listeners"].strip())
-    if listener.scheme not in ("http", "https") or not listener.netloc:
+    address = found["listeners"].strip()
+    listener = urlsplit(address if "://" in address else f"http://{address}")
+    if listener.scheme not in ("http", "https") or not _is_address(listener.netloc):
         mistakes.append(f"listeners: {found['listeners']!r} is not one address such as {_DEFAULTS['listeners']}")
     try:
         users_file = _users_file(given)
@@ -171,10 +177,17 @@ def node_settings(given: Mapping[str, str]) -> dict[str, str]:
     return found
 
 
-def _unknown(name: str) -> str:
-    if name in _DEFAULTS or name.startswith(("config.providers", *_SECURITY, *_OF_ELECTIONS, *_OF_NODES)):
-        return ""
-    nearest = get_close_matches(name, _DEFAULTS, n=1, cutoff=0.6)
-    if not nearest and may_be_secret(name):
-        return f"a line is not a setting; {BACKSLASH_HINT}"
-    return f"{name} is not a known setting{f'; did you mean {nearest[0]}?' if nearest else ''}"
+def _is_address(text: str) -> bool:
+    try:
+        parse_host_port(text)
+    except ValueError:
+        return False
+    return True
+
+
+def _has(name: str) -> bool:
+    providers = ("config.providers", f"{STORE}config.providers")
+    return name in _DEFAULTS or name.startswith((*providers, *_SECURITY, *_OF_ELECTIONS, *_OF_NODES))
+
+
+VOCABULARY: Final = Vocabulary("registry", _DEFAULTS, _has, client_prefix=STORE)

@@ -35,6 +35,7 @@ _LAST_SECONDS: Final = 0.5
 EXIT_STOPPED: Final = 0
 EXIT_FAILED: Final = 1
 EXIT_SETTINGS: Final = 2
+EXPOSED_PASSWORDS: Final = "other users can see passwords in --override; put them in a file"
 
 
 class StopRequest:
@@ -92,7 +93,7 @@ def run_process(main: Callable[[NodeProcess], Awaitable[None]], settings: Settin
     for reason in settings.ignored:
         log.warning("variable ignored", reason=reason)
     if exposed := passwords_in_arguments(settings):
-        log.warning("other users can see passwords in --override; put them in a file", settings=exposed)
+        log.warning(EXPOSED_PASSWORDS, settings=exposed)
     try:
         with logging.with_libraries():
             trio.run(_run, main, settings, impatience)

@@ -34,7 +34,11 @@ async def running_server(
     an engine that is half closed.
     """
     api, serving, has_stopped = Api(settings.rest), trio.CancelScope(), trio.Event()
-    server = WebServer(api.application(), settings.rest.listener, tls=tls, metrics=metrics)
+
+    def missing() -> list[str]:
+        return ["the brokers"] if api.engine is None else []
+
+    server = WebServer(api.application(), settings.rest.listener, tls=tls, metrics=metrics, missing=missing)
 
     async def serve(task_status: trio.TaskStatus[str]) -> None:
         try:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -13,13 +13,15 @@ from barnabas.client.properties.security import security_settings
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.security import SecuritySettings, security_of
 from barnabas.connect.client import ConnectClient
-from barnabas.server.settings.config_providers import ConfigProviders
-from barnabas.server.settings.properties import BACKSLASH_HINT, may_be_secret
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.server.service.sources import (
+    OF_LISTENER,
+    OF_PROCESS,
+    Vocabulary,
+    process_settings,
+)
+from barnabas.server.settings.settings import Settings, SettingsError, unknown_setting
 from barnabas.sql.engine import settings as engine
-from barnabas.sql.errors import did_you_mean
 from barnabas.sql.rest import settings as rest
-from barnabas.web.settings import read_given
 
 _BOOTSTRAP: Final = "bootstrap.servers"
 _REGISTRY: Final = "ksql.schema.registry."
@@ -35,9 +37,7 @@ CONNECTIONS: Final[Mapping[str, tuple[str, str]]] = {
 }
 """The default and the meaning of each."""
 _OF_CLIENTS: Final = ("security.", "sasl.", "ssl.")
-_OF_TLS: Final = "listeners.https."
-_OF_PROCESS: Final = ("barnabas.log.", "http.listener")
-_PREFIXES: Final = (*_OF_CLIENTS, *_OF_PROCESS, _OF_TLS, f"{_REGISTRY}ssl.", f"{_CONNECT}ssl.", "config.providers")
+_PREFIXES: Final = (*_OF_CLIENTS, *OF_PROCESS, OF_LISTENER, f"{_REGISTRY}ssl.", f"{_CONNECT}ssl.", "config.providers")
 ALWAYS: Final[Mapping[str, str]] = {
     "ksql.heartbeat.enable": "true",
     "ksql.suppress.enabled": "true",
@@ -63,14 +63,12 @@ class ServerSettings:
     """Those that every kind of node has: for logging, its status pages, and the listener's TLS."""
 
 
-def read_file(config: Path, overrides: Sequence[str]) -> dict[str, str]:
-    """The file's settings and the overrides, with `config.providers` resolved. Raises SettingsError."""
-    given = read_given(config, overrides)
-    try:
-        providers = ConfigProviders(given)
-        return {name: providers.resolve(value).strip() for name, value in given.items()}
-    except ValueError as error:
-        raise SettingsError([f"config.providers: {error}"]) from None
+def _has(name: str) -> bool:
+    listed = (*rest.SETTINGS, *CONNECTIONS, *REFUSED, *ALWAYS, f"ksql.streams.{_BOOTSTRAP}")
+    return name in listed or name.startswith(_PREFIXES) or engine.full_name(name) in engine.SETTINGS
+
+
+VOCABULARY: Final = Vocabulary("sql", [*engine.SETTINGS, *rest.SETTINGS, *CONNECTIONS], _has)
 
 
 def read_settings(given: Mapping[str, str], security: SecuritySettings | None = None) -> ServerSettings:
@@ -85,7 +83,7 @@ def read_settings(given: Mapping[str, str], security: SecuritySettings | None = 
     if mistakes:
         raise SettingsError(mistakes)
     properties = {name: value for name, value in given.items() if engine.full_name(name) in engine.SETTINGS}
-    process = _process_settings(given, encrypts=api.listener.encrypts)
+    process = process_settings(given, encrypts=api.listener.encrypts)
     return ServerSettings(engine.EngineSettings(connections, properties, host=api.host), api, process)
 
 
@@ -97,10 +95,7 @@ def _mistake(name: str, value: str) -> str:
     if name in ALWAYS:
         return "" if value.lower() == ALWAYS[name] else f"{name}: it can only be {ALWAYS[name]}"
     if engine.full_name(name) not in engine.SETTINGS:
-        hint = did_you_mean(name, [*engine.SETTINGS, *rest.SETTINGS, *CONNECTIONS])
-        if may_be_secret(name) and not hint:
-            return f"a line is not a setting; {BACKSLASH_HINT}"
-        return f"{name} is not a known setting.{hint}"
+        return unknown_setting(name, VOCABULARY.names)
     try:
         engine.Properties({name: value})
     except ValueError as error:
@@ -155,13 +150,3 @@ def _security(given: Mapping[str, str], api: rest.RestSettings) -> SecuritySetti
 def _tls_below(prefix: str, given: Mapping[str, str]) -> SecuritySettings:
     own = {name.removeprefix(prefix): value for name, value in given.items() if name.startswith(f"{prefix}ssl.")}
     return security_settings(Path(prefix.removesuffix(".")), own)
-
-
-def _process_settings(given: Mapping[str, str], *, encrypts: bool) -> Settings:
-    tls = {name.removeprefix(_OF_TLS): value for name, value in given.items() if name.startswith(_OF_TLS)}
-    if tls and not encrypts:
-        raise SettingsError([f"{_OF_TLS}{next(iter(tls))}: listeners must then begin with https://"])
-    if encrypts and not tls:
-        tls = {name: value for name, value in given.items() if name.startswith("ssl.")}
-    own = {name: value for name, value in given.items() if name.startswith(_OF_PROCESS)}
-    return Settings.of({"http.listener": "none", **own, **tls})

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 import socket
 from collections import Counter
+from collections.abc import Callable, Sequence
 from math import inf
 from typing import Final
 from urllib.parse import urlsplit
@@ -16,6 +17,7 @@ from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from barnabas.net.addresses import is_loopback
+from barnabas.server.http.node_pages import health_pages
 from barnabas.server.monitoring.metrics import Histogram, Metrics
 from barnabas.web.settings import HOSTS, WebSettings
 
@@ -31,7 +33,6 @@ HEADERS: Final = {
     "cache-control": "no-store",
 }
 """Every response has these, unless it sets its own."""
-_HEALTH: Final = ("/health/live", "/health/ready")
 _BODY_SECONDS: Final = 60.0
 """The longest pause within a request's body."""
 
@@ -39,7 +40,10 @@ _BODY_SECONDS: Final = 60.0
 class Guards:
     """ASGI middleware. The application sees paths without the prefix of the public URL."""
 
-    def __init__(self, app: ASGIApp, settings: WebSettings, metrics: Metrics) -> None:
+    def __init__(
+        self, app: ASGIApp, settings: WebSettings, metrics: Metrics, missing: Callable[[], Sequence[str]]
+    ) -> None:
+        self._health: Final = health_pages(missing)
         self._app: Final = app
         self._settings: Final = settings
         self._metrics: Final = metrics
@@ -86,8 +90,9 @@ class Guards:
 
     async def _own_answer(self, scope: Scope, most: int | None) -> Response | None:
         headers = Headers(scope=scope)
-        if scope["path"] in _HEALTH:
-            return PlainTextResponse("ok\n")
+        if scope["path"] in self._health:
+            health = self._health[scope["path"]]()
+            return Response(health.body, health.status, media_type="application/json")
         if not self._is_ours(headers.get("host", "")):
             return self._refusal(421, f"This server does not know that host name. Add it to {HOSTS}.")
         length = headers.get("content-length", "")

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import logging
 import socket
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -108,8 +109,15 @@ class WebServer:
     """Serves an ASGI application behind the guards."""
 
     def __init__(
-        self, app: ASGIApp, settings: WebSettings, *, tls: TlsListener | None = None, metrics: Metrics | None = None
+        self,
+        app: ASGIApp,
+        settings: WebSettings,
+        *,
+        tls: TlsListener | None = None,
+        metrics: Metrics | None = None,
+        missing: Callable[[], Sequence[str]] = tuple,
     ) -> None:
+        """`missing` says what the application still waits for."""
         self._settings: Final = settings
         self._tls: Final = tls
         self._open: Final[set[trio.SocketStream]] = set()
@@ -123,7 +131,7 @@ class WebServer:
         self._config.errorlog.addHandler(_ToOurLog())
         metrics = metrics or Metrics()
         metrics.gauge("barnabas_web_connections", "Open HTTP connections.", lambda: len(self._open))
-        self._guarded: Final = Guards(app, settings, metrics)
+        self._guarded: Final = Guards(app, settings, metrics, missing)
         self._app: Final = ASGIWrapper(cast(Any, self._guarded))
 
     async def serve(self, *, task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED) -> None:
@@ -132,7 +140,8 @@ class WebServer:
         try:
             listeners = await trio.open_tcp_listeners(port, host="127.0.0.1" if host == "localhost" else host)
         except OSError as error:
-            raise NodeFailure(f"cannot listen on {host_port_text(host, port)}: {error.strerror or error}") from None
+            reason = error.strerror or error
+            raise NodeFailure(f"cannot listen on {host_port_text(host, port)} (listeners): {reason}") from None
         address = host_port_text(host, listeners[0].socket.getsockname()[1])
         async with trio.open_nursery() as nursery:
             await nursery.start(trio.serve_listeners, self._converse, listeners)

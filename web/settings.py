@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
 
 from barnabas.net.addresses import is_loopback, parse_host_port
-from barnabas.server.settings.properties import read_properties
-from barnabas.server.settings.settings import SettingsError
 
 OPEN: Final = "barnabas.http.allow.anonymous"
 HOSTS: Final = "barnabas.http.allowed.hosts"
@@ -60,6 +57,11 @@ class WebSettings:
         """Whether browsers use TLS, to us or to the proxy."""
         return self.public_url.startswith("https:") if self.public_url else self.encrypts
 
+    @property
+    def is_overheard(self) -> bool:
+        """Whether requests may cross a network unencrypted."""
+        return not (self.is_https or is_loopback(self.host))
+
     def check_exposure(self, *, has_login: bool, how_to_log_in: str) -> None:
         """Raises ValueError if other machines could use the application without a login, and nobody asked for that."""
         if not (has_login or self.allows_anonymous or is_loopback(self.host)):
@@ -67,20 +69,6 @@ class WebSettings:
                 f"everybody who reaches {self.host} could use the cluster without a login: {how_to_log_in}, "
                 f"listen on 127.0.0.1, or set {OPEN}=true"
             )
-
-
-def read_given(config: Path | None, overrides: Sequence[str]) -> dict[str, str]:
-    """The settings in a service's file, and the overrides. Raises SettingsError."""
-    try:
-        properties, malformed = ([], []) if config is None else read_properties(config)
-    except OSError as error:
-        raise SettingsError([f"{config}: {error.strerror}"]) from None
-    mistakes = [f"{config}:{line.line}: {line.reason}" for line in malformed]
-    mistakes += [f"--override {each}: must be name=value" for each in overrides if "=" not in each]
-    if mistakes:
-        raise SettingsError(mistakes)
-    given = {entry.name: entry.value for entry in properties}
-    return given | {name.strip(): value.strip() for name, _, value in (each.partition("=") for each in overrides)}
 
 
 class Reader:
@@ -111,7 +99,7 @@ class Reader:
 
 def read_web_settings(reader: Reader) -> WebSettings:
     """The reader must have `listeners`, and all names in `DEFAULTS`. It gets the mistakes."""
-    scheme, _, address = reader.text("listeners").rpartition("://")
+    scheme, _, address = reader.text("listeners").lower().rpartition("://")
     try:
         host, port = parse_host_port(address.rstrip("/"))
     except ValueError:

@@ -17,17 +17,17 @@ from barnabas.client.errors import AuthenticationFailed, BrokerError, ClientErro
 from barnabas.connect.api import ConnectError
 from barnabas.connect.herder.herder import Herder
 from barnabas.connect.mirror_maker.flows import Flow, MirrorMakerFile
-from barnabas.connect.properties import read_unresolved
 from barnabas.connect.runtime.task import Task
 from barnabas.connect.runtime.worker import Worker
-from barnabas.net.transport import TcpNetwork
 from barnabas.server.failure import NodeFailure
-from barnabas.server.http.node_listener import bind_pages
 from barnabas.server.logging import get_logger
 from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.process import NodeProcess, report, run_process
+from barnabas.server.service.program import watched
+from barnabas.server.service.sources import (
+    as_written,
+)
 from barnabas.server.settings.settings import Settings, SettingsError
-from barnabas.server.systemd import keep_systemd_informed
 
 log = get_logger("barnabas.connect")
 _RETRY_SECONDS: Final = 5.0
@@ -36,7 +36,7 @@ _RETRY_SECONDS: Final = 5.0
 def run(config: Path, overrides: Sequence[str], targets: Sequence[str]) -> int:
     """Run the file's flows until a signal stops them. Returns the exit code."""
     try:
-        file = MirrorMakerFile(read_unresolved(config, overrides))
+        file = MirrorMakerFile(as_written(config, overrides))
         flows, settings = file.flows(targets), Settings.of({"http.listener": "none", **file.of_process})
     except SettingsError as error:
         return report(error)
@@ -139,16 +139,5 @@ async def _main(flows: Sequence[Flow], idle: Sequence[str], process: NodeProcess
             print(f"ready: {', '.join(map(str, flows))}", flush=True)
 
     maker.on_start = maybe_announce
-    async with Background() as nursery:
-        nursery.start_soon(keep_systemd_informed, maker.missing, process.stop)
-        pages = await bind_pages(
-            process.settings,
-            TcpNetwork(),
-            process.metrics,
-            maker.missing,
-            lambda: {"role": "mirrormaker", "ready": not maker.missing()},
-        )
-        if pages is not None:
-            nursery.start_soon(pages.serve)
-        async with maker.running():
-            await process.stop.wait()
+    async with watched(process, "mirrormaker", maker.missing), maker.running():
+        await process.stop.wait()

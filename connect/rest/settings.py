@@ -46,8 +46,7 @@ class RestSettings:
 
 def read_rest_settings(given: Mapping[str, str], mistakes: list[str]) -> RestSettings:
     """Adds to `mistakes`."""
-    values = {**DEFAULTS, **given}
-    reader = web.Reader(values | {"listeners": values["listeners"].lower()})  # Kafka's own default is HTTP://:8083
+    reader = web.Reader({**DEFAULTS, **given})
     listener, host = web.read_web_settings(reader), reader.text("rest.advertised.host.name")
     users = _users(reader.text(USERS), reader.mistakes)
     try:

@@ -1,5 +1,6 @@
 """The operator as a process: its connection, its lease, and its pages for health and metrics."""
 
+import os
 import secrets
 import socket
 from collections.abc import Sequence
@@ -17,11 +18,11 @@ from barnabas.kube.api.objects import OPERATOR, Key
 from barnabas.kube.runtime.manager import Manager
 from barnabas.kube.runtime.metrics import add_metrics
 from barnabas.kube.runtime.reconciler import Reconciler
-from barnabas.net.transport import TcpNetwork
 from barnabas.server.failure import NodeFailure
-from barnabas.server.http.node_listener import bind_pages
 from barnabas.server.process import NodeProcess, run_process
-from barnabas.server.settings.settings import Settings
+from barnabas.server.service.program import watched
+from barnabas.server.service.sources import log_variables
+from barnabas.server.settings.settings import Given, Settings
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +37,7 @@ class Options:
 
 def run(reconcilers: Sequence[type[Reconciler[Any, Any]]], options: Options) -> int:
     """Run until a signal comes or the lease is lost. Returns the exit code."""
-    settings = Settings.of({"http.listener": options.http or "none"})
+    settings = Settings([*log_variables(os.environ), Given("http.listener", options.http or "none", "--http")])
     return run_process(partial(_main, reconcilers, options), settings, node="operator")
 
 
@@ -55,16 +56,13 @@ async def _main(reconcilers: Sequence[type[Reconciler[Any, Any]]], options: Opti
             return manager.missing() if lease.held else []
 
         def status() -> dict[str, object]:
-            return {"role": "operator", "ready": not missing(), "leader": lease.held, "identity": identity}
+            return {"leader": lease.held, "identity": identity}
 
         async def lead() -> None:
             await lease.hold(manager.run)
             raise NodeFailure(f"the operator lost its lease: {lease.problem or 'it lapsed, or another one took it'}")
 
-        pages = await bind_pages(process.settings, TcpNetwork(), process.metrics, missing, status)
-        async with trio.open_nursery() as nursery:
-            if pages is not None:
-                nursery.start_soon(pages.serve)
+        async with watched(process, "operator", missing, status), trio.open_nursery() as nursery:
             nursery.start_soon(lead)
             process.started()
             await process.stop.wait()

@@ -26,20 +26,24 @@ def node_pages(
     `missing` returns the things that the node is still waiting for, or nothing if it is ready. `status` is for
     `/status`.
     """
+    return {**probe_pages(metrics, missing), "/status": lambda: json_answer(200, hidden_within(status()))}
 
-    def ready() -> Answer:
-        lacks = [hidden(reason) for reason in missing()]
-        return json_answer(503 if lacks else 200, {"ready": not lacks, "missing": lacks})
+
+def probe_pages(metrics: Metrics, missing: Callable[[], Sequence[str]]) -> dict[str, Page]:
+    """The pages that a service also has on the port of its API."""
 
     async def metrics_page() -> Answer:
         return Answer(200, _PROMETHEUS, await metrics.page())
 
-    return {
-        "/metrics": metrics_page,
-        "/health/live": lambda: json_answer(200, {"live": True}),
-        "/health/ready": ready,
-        "/status": lambda: json_answer(200, hidden_within(status())),
-    }
+    return {"/metrics": metrics_page, **health_pages(missing)}
+
+
+def health_pages(missing: Callable[[], Sequence[str]]) -> dict[str, Callable[[], Answer]]:
+    def ready() -> Answer:
+        lacks = [hidden(reason) for reason in missing()]
+        return json_answer(503 if lacks else 200, {"ready": not lacks, "missing": lacks})
+
+    return {"/health/live": lambda: json_answer(200, {"live": True}), "/health/ready": ready}
 
 
 def show(pages: Mapping[str, Page], controls: Mapping[str, Handler] | None = None) -> Handler:

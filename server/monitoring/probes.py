@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import time
+from collections.abc import Callable, Sequence
 from typing import Final
 
 import trio
@@ -72,3 +73,9 @@ def add_probe_metrics(metrics: Metrics, delay: LoopDelay, pauses: CollectorPause
     metrics.histogram(
         "barnabas_gc_pause_seconds", "How long the garbage collector stopped the process", lambda: {(): pauses.pauses}
     )
+
+
+def add_readiness(metrics: Metrics, role: str, missing: Callable[[], Sequence[str]]) -> None:
+    """The metric by which alerts and dashboards know a process that is not a node."""
+    text = "1 while the service is ready"
+    metrics.gauge("barnabas_service_ready", text, lambda: {(role,): int(not missing())}, ["role"])

@@ -115,7 +115,7 @@ class Settings:
                     if entry.place.startswith((OWN_PREFIX, KAFKA_PREFIX)):
                         unknown_variables.append(entry)
                     else:
-                        mistakes.append(f"{entry.place}: {_unknown(entry.name, definitions)}")
+                        mistakes.append(f"{entry.place}: {unknown_setting(entry.name, definitions)}")
                     continue
                 self._given[entry.name] = entry
             except ValueError as error:
@@ -124,7 +124,7 @@ class Settings:
         for entry in unknown_variables:
             meant = lost_protection(entry.name, entry.text)
             if meant is None or meant in self._given:
-                self.ignored.append(f"{entry.place}: {_unknown(entry.name, definitions)}")
+                self.ignored.append(f"{entry.place}: {unknown_setting(entry.name, definitions)}")
             else:
                 mistakes.append(f"{entry.place}: is not read, so a protection would be missing; set {meant} instead")
         self._take_old_id()
@@ -145,9 +145,9 @@ class Settings:
 
         With `with_kafka_variables`, variables such as KAFKA_NODE_ID apply too, as in the official Apache Kafka image.
         """
-        file = () if path is None else _from_file(path)
+        file = () if path is None else from_file(path)
         of_image = _from_kafka_variables(environment or {}) if with_kafka_variables else ()
-        return cls(chain(file, of_image, starmap(Given, own_variables(environment or {})), _from_overrides(overrides)))
+        return cls(chain(file, of_image, starmap(Given, own_variables(environment or {})), from_overrides(overrides)))
 
     @classmethod
     def of(cls, values: Mapping[str, object]) -> Settings:
@@ -353,15 +353,16 @@ def _illegal(entry: Given, definition: Definition, error: ValueError) -> str:
     return f"{entry.place}: {entry.name}: the value from its config provider is not legal; expected: {wanted}"
 
 
-def _unknown(name: str, definitions: Mapping[str, Definition]) -> str:
-    nearest = get_close_matches(name, definitions, n=1, cutoff=0.6)
+def unknown_setting(name: str, known: Iterable[str]) -> str:
+    """The line for a name that is not among the known ones. It does not quote what may be part of a password."""
+    nearest = get_close_matches(name, list(known), n=1, cutoff=0.6)
     if not nearest and may_be_secret(name):
         return f"this line is not a setting; {BACKSLASH_HINT}"
     hint = f"; did you mean {nearest[0]}?" if nearest else ""
     return f"{name} is not a known setting{hint}"
 
 
-def _from_file(path: Path | str) -> Iterator[Given]:
+def from_file(path: Path | str) -> Iterator[Given]:
     try:
         properties, malformed = read_properties(path)
     except OSError as error:
@@ -382,7 +383,7 @@ def _from_kafka_variables(environment: Mapping[str, str]) -> Iterator[Given]:
             yield Given(name, "", variable, str(error))
 
 
-def _from_overrides(overrides: Sequence[str]) -> Iterator[Given]:
+def from_overrides(overrides: Sequence[str]) -> Iterator[Given]:
     for override in overrides:
         name, separator, text = override.partition("=")
         if separator and name.strip():

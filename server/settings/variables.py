@@ -15,6 +15,7 @@ KAFKA_PREFIX: Final = "KAFKA_"
 _CLUSTER_ID: Final = "CLUSTER_ID"
 # The clients of the command line read these, and they may be set where a node is started.
 _CLIENT_VARIABLES: Final = frozenset({"BARNABAS_BOOTSTRAP", "BARNABAS_PROFILE"})
+_OF_SERVICES: Final = ("BARNABAS_REGISTRY_", "BARNABAS_CONNECT_", "BARNABAS_SQL_", "BARNABAS_CONSOLE_")
 _FOR_SCRIPTS: Final = frozenset(
     {
         "KAFKA_GC_LOG_OPTS",
@@ -63,14 +64,23 @@ def own_variables(environment: Mapping[str, str]) -> Iterator[Variable]:
     """BARNABAS_NODE_ID is node.id, BARNABAS_LOG_LEVEL is barnabas.log.level. No setting's name has an underscore."""
     definitions = node_definitions()
     for variable, text in sorted(environment.items()):
-        if variable.startswith(OWN_PREFIX) and variable not in _CLIENT_VARIABLES:
+        if (
+            variable.startswith(OWN_PREFIX)
+            and variable not in _CLIENT_VARIABLES
+            and not variable.startswith(_OF_SERVICES)
+        ):
             name = variable.removeprefix(OWN_PREFIX).lower().replace("_", ".")
             own = f"barnabas.{name}"
             yield Variable(own if name not in definitions and own in definitions else name, text, variable)
 
 
+def setting_name(words: str) -> str:
+    """NODE_ID is node.id. Two underscores stand for one, and three for a dash."""
+    return words.lower().replace("_", ".").replace("...", "-").replace("..", "_")
+
+
 def kafka_variables(environment: Mapping[str, str]) -> Iterator[Variable]:
-    """KAFKA_NODE_ID is node.id. Two underscores stand for one, and three for a dash.
+    """KAFKA_NODE_ID is node.id.
 
     Apache Kafka's image writes these into a properties file, so backslashes and line ends mean the same as there.
     """
@@ -78,8 +88,7 @@ def kafka_variables(environment: Mapping[str, str]) -> Iterator[Variable]:
         yield Variable("barnabas.cluster.id", environment[_CLUSTER_ID].strip(), _CLUSTER_ID)
     for variable, text in sorted(environment.items()):
         if variable.startswith(KAFKA_PREFIX) and variable not in (*_FOR_SCRIPTS, *_STORES, *_PASSWORDS):
-            name = variable.removeprefix(KAFKA_PREFIX).lower().replace("_", ".")
-            name = name.replace("...", "-").replace("..", "_")
+            name = setting_name(variable.removeprefix(KAFKA_PREFIX))
             for entry in parse_properties(f"{name}={text}")[0]:
                 yield Variable(entry.name, entry.value, variable)
     yield from _files(_STORES, environment)

@@ -11,8 +11,10 @@ import trio
 
 from barnabas.net.transport import Network
 from barnabas.server.failure import NodeFailure
+from barnabas.server.http.node_pages import health_pages
 from barnabas.server.http.server import Answer, HttpRequest, HttpServer, text_answer
 from barnabas.server.monitoring.metrics import Metrics
+from barnabas.server.monitoring.probes import add_readiness
 from barnabas.streams.errors import StreamsError
 from barnabas.streams.runtime.counts import Counts
 from barnabas.streams.status import InstanceState, InstanceStatus, Role
@@ -63,11 +65,14 @@ async def listen(
 
 
 async def _answer(status: Callable[[], InstanceStatus], counts: Counts, request: HttpRequest) -> Answer:
-    if request.path == "/metrics":
-        return Answer(200, _TEXT_FORMAT, await metrics_of(status(), counts).page())
-    if request.path == "/health/live":
-        return text_answer(200, "alive")
-    if request.path == "/health/ready":
+    def missing() -> list[str]:
         state = status().state
-        return text_answer(200 if state == "running" else 503, state)
+        return [] if state == "running" else [f"its tasks ({state})"]
+
+    if request.path == "/metrics":
+        metrics = metrics_of(status(), counts)
+        add_readiness(metrics, "streams", missing)
+        return Answer(200, _TEXT_FORMAT, await metrics.page())
+    if page := health_pages(missing).get(request.path):
+        return page()
     return text_answer(404, "there are /metrics, /health/live and /health/ready")

@@ -9,6 +9,9 @@ import pytest
 
 from barnabas.console import properties
 from barnabas.local.layout import Layout
+from barnabas.server.service.sources import (
+    as_written,
+)
 from barnabas.server.settings.settings import SettingsError
 from barnabas.testing.processes import free_base_port
 from tests.support.cli.command_harness import run_here
@@ -20,7 +23,7 @@ SCRAM = ["kafka.security.protocol=SASL_PLAINTEXT", "kafka.sasl.mechanism=SCRAM-S
 
 
 def settings_of(*lines):
-    return properties.read_settings(properties.read_given(None, lines))
+    return properties.read_settings(as_written(None, lines))
 
 
 @pytest.mark.parametrize(

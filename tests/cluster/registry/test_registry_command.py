@@ -62,7 +62,7 @@ def test_mistakes_in_the_settings_are_told(tmp_path: Path) -> None:
     ended = subprocess.run([COMMAND, "registry", "--config", config], capture_output=True, text=True)
     assert ended.returncode == 2
     assert ended.stderr.splitlines() == [
-        f"{config}: listener is not a known setting; did you mean listeners?",
+        f"{config}:1: listener is not a known setting; did you mean listeners?",
         f"{config}: kafkastore.bootstrap.servers is required and is not set",
     ]
 

@@ -4,9 +4,11 @@ import base64
 
 import pytest
 
-from barnabas.registry.program import _provided
 from barnabas.registry.rest.login import known_user, read_users
 from barnabas.registry.settings import read_settings
+from barnabas.server.service.sources import (
+    provided,
+)
 
 STORE = {"kafkastore.bootstrap.servers": "a:1"}
 
@@ -92,6 +94,6 @@ def test_config_providers(monkeypatch, prefix):
         "kafkastore.bootstrap.servers": "${env:WHERE_KAFKA_IS}",
     }
     with pytest.raises(ValueError, match=r"kafkastore.bootstrap.servers: there is no environment variable"):
-        _provided(given)
+        provided(given, "kafkastore.")
     monkeypatch.setenv("WHERE_KAFKA_IS", "b:1")
-    assert read_settings(_provided(given)).bootstrap == "b:1"
+    assert read_settings(provided(given, "kafkastore.")).bootstrap == "b:1"

@@ -14,8 +14,10 @@ from barnabas.kube.runtime.reconciler import Reconciler
 from barnabas.kube.services import keeper
 from barnabas.kube.users.spec import USER
 from barnabas.registry import settings as registry
+from barnabas.server.service.sources import (
+    as_written,
+)
 from barnabas.sql import properties as sql
-from barnabas.web.settings import read_given
 from tests.support.kube.entities import HOME, LISTENER, authority, secret, shop
 from tests.support.kube.memory import MemoryApi
 from tests.support.kube.operating import operating
@@ -52,7 +54,7 @@ async def test_services_come_rest_and_go(spec, tmp_path, autojump_clock):
         for role, module in {"schema-registry": registry, "sql": sql, "console": console}.items():
             for name, text in texts_in(api.get(SECRET, HOME, f"shop-{role}-config")).items():
                 (tmp_path / name).write_text(text.replace(FOLDER, str(tmp_path)))
-            module.read_settings(read_given(tmp_path / "service.properties", []))
+            module.read_settings(as_written(tmp_path / "service.properties", []))
         api.requests.clear()
         await trio.sleep(200)
         assert api.writes == []

@@ -50,7 +50,7 @@ def test_each_part_gets_its_settings():
         ("authentication.realm", 'a"b', "no quotes"),
         ("authentication.roles", "admin", "Kafka's ACLs"),
         ("barnabas.http.users.file", "/nothing/here", "No such file"),
-        ("ksql.servce.id", "x", "Did you mean ksql.service.id?"),
+        ("ksql.servce.id", "x", "did you mean ksql.service.id?"),
         ("ksql.max.concurrent.push.queries", "many", "must be a whole number"),
         ("ksql.heartbeat.enable", "false", "can only be true"),
         ("ksql.schema.registry.basic.auth.user.info", "a:b", "needs ksql.schema.registry.url"),
