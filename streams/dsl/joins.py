@@ -73,6 +73,7 @@ def streams(left: Flow, right: Flow, joiner: Joiner, window: JoinWindow, name: s
             backlogs[side] = _add_backlog(flow, f"{its_name}-unmatched", "records without a partner")
     make = partial(WindowJoin, joiner=joiner, window=window, stores=stores, backlogs=backlogs)
     node = left.graph.add(_kind(joiner), marked, make, name=name, writes=[*stores.values(), *backlogs.values()])
+    node.has_windows = True
     return left.but(node=node, key=left.key or right.key, value=None)
 
 

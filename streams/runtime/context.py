@@ -57,5 +57,6 @@ class Context(msgspec.Struct, frozen=True, kw_only=True):
             committed=committed,
             policies=self.program.policies,
             max_idle=self.program.settings.max_task_idle,
+            is_paced=self.program.settings.max_task_idle is not None and part.is_fed_by_many(self.topics.counts),
             now=self.clock(),
         )

@@ -33,6 +33,7 @@ from barnabas.streams.errors import RecordError
 from barnabas.streams.runtime.convoy import Convoy
 from barnabas.streams.state import CacheBudget, Changes, Store
 from barnabas.streams.steps.batch import RawColumns
+from barnabas.streams.task.pace import Clearance
 from barnabas.streams.task.ready import Call, Output
 from barnabas.streams.task.task import Task
 
@@ -67,6 +68,7 @@ class News(msgspec.Struct):
     wants_commit: bool = False
     ends: dict[Place, tuple[int, float]] = {}
     """Where inputs ended, and when the brokers were asked."""
+    clearances: dict[TaskId, Clearance] = {}
 
 
 class Commit(msgspec.Struct):
@@ -86,6 +88,8 @@ class Turn(msgspec.Struct):
     """Start them, and report each as `Answered`."""
     wanted_ends: set[Place] = set()
     """Ask where these partitions end, and report that in `News.ends`."""
+    wanted_times: dict[str, dict[int, int]] = {}
+    """By sub-topology and partition. Get clearances for them, and report those in `News.clearances`."""
     commit: Commit | None = None
     next_at: float = inf
     """When the next turn is due, even without news."""
@@ -157,6 +161,9 @@ class Cycle:
                 turn.commit, self.draining_since = self._seal(), None
             elif not was_draining:
                 self.draining_since = now
+        for (name, partition), each in self.running.items():
+            if (time := each.task.pace.wanted_time()) is not None:
+                turn.wanted_times.setdefault(name, {})[partition] = time
         turn.next_at = self._next_at(now, has_backlog=was_draining or self._largest_taken == self._portion)
         return turn
 
@@ -182,6 +189,9 @@ class Cycle:
             task.set_lag(place[0], *news.progress.get(place, (None, None)))
             if place in news.ends:
                 task.set_end(place[0], *news.ends[place])
+        for task_id, clearance in news.clearances.items():
+            if task_id in self.running:
+                self.running[task_id].task.pace.clearance = clearance
         for answer in news.answers:
             self.running[answer.task].task.answered(answer.call, answer.result, answer.error)
 

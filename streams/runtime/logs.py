@@ -31,6 +31,16 @@ async def log_spans(cluster: Cluster, places: Sequence[Place]) -> dict[Place, Sp
     return spans
 
 
+async def log_ends(cluster: Cluster, places: Sequence[Place]) -> dict[Place, int]:
+    """Raises the ClientError of the first partition that fails."""
+    ends = {}
+    for place, found in (await list_offsets(cluster, dict.fromkeys(places, "latest"))).items():
+        if isinstance(found, ClientError):
+            raise found
+        ends[place] = found.offset
+    return ends
+
+
 async def known_spans(cluster: Cluster, places: Sequence[Place]) -> dict[Place, Span]:
     """Those that can be had in a short time."""
     with trio.move_on_after(3 * _LEADERS_PATIENCE):

@@ -18,8 +18,10 @@ from barnabas.streams.runtime.intake import Intake
 from barnabas.streams.runtime.logs import known_ends
 from barnabas.streams.runtime.roster import Roster
 from barnabas.streams.runtime.topics import users_topic
+from barnabas.streams.runtime.upstream import Upstream
 from barnabas.streams.runtime.waiting import LONG_WAIT, Waiter, log
 from barnabas.streams.runtime.writer import CommitLost, Writer, open_writer
+from barnabas.streams.task.pace import Clearance
 from barnabas.streams.task.ready import Call
 from barnabas.streams.task.task import Task
 
@@ -46,6 +48,11 @@ class Processor(Waiter):
         self._answers: list[Answered] = []
         self._ends: dict[Place, tuple[int, float]] = {}
         self._asking: Final[set[Place]] = set()
+        parts = context.program.topology.sub_topologies
+        self.upstreams: Final = {part.name: Upstream(context, part) for part in parts}
+        self._clearances: dict[TaskId, Clearance] = {}
+        self._clearing: Final[set[str]] = set()
+        """The sub-topologies whose clearances are on their way to the cycle."""
         self._stopped: list[Task] = []
         self._known_topics: Final = set(context.topics.counts)
         self.is_stopping = False
@@ -109,6 +116,9 @@ class Processor(Waiter):
             if places := turn.wanted_ends - self._asking:
                 self._asking.update(places)
                 calls.start_soon(self._ask_for_ends, sorted(places))
+            for name in sorted(turn.wanted_times.keys() - self._clearing):
+                self._clearing.add(name)
+                calls.start_soon(self._clear, name, turn.wanted_times[name])
             if turn.commit is not None:
                 await self._commit(writer, turn.commit)
             next_at = turn.next_at
@@ -126,7 +136,14 @@ class Processor(Waiter):
             raise CommitLost("the group has taken the tasks away")
         answers, self._answers = self._answers, []
         ends, self._ends = self._ends, {}
-        return News(records, self._intake.progress(), answers, self.is_stopping or self._has_changes, ends)
+        clearances, self._clearances = self._clearances, {}
+        self._clearing.difference_update(name for name, _ in clearances)
+        return News(records, self._intake.progress(), answers, self.is_stopping or self._has_changes, ends, clearances)
+
+    async def _clear(self, name: str, times: dict[int, int]) -> None:
+        found = await self.upstreams[name].clear(times)
+        self._clearances.update({(name, partition): clearance for partition, clearance in found.items()})
+        self._context.wakeup.set()
 
     async def _ask_for_ends(self, places: list[Place]) -> None:
         asked_at = self._context.clock()
@@ -187,7 +204,8 @@ class Processor(Waiter):
         self._intake.steer(frozenset())
         for task in list(self._cycle.running):
             self._stop(task)
-        self._cycle, self._answers = self._new_cycle(), []
+        self._cycle, self._answers, self._clearances = self._new_cycle(), [], {}
+        self._clearing.clear()
         await self._close_stopped()
         await self._roster.demote_all()
         self._context.group.dropped_all()

@@ -33,11 +33,11 @@ def waits_for(session: Session) -> str:
 def tasks_of(session: Session) -> list[TaskStatus]:
     """Its tasks in all roles."""
     lags = {place: lag for place, (lag, _) in session.intake.progress().items() if lag is not None}
-    tasks = [_task(job, lags) for _, job in sorted(session.roster.jobs.items())]
+    tasks = [_task(session, job, lags) for _, job in sorted(session.roster.jobs.items())]
     return tasks + [_global_task(replica) for replica in session.global_tables.replicas]
 
 
-def _task(job: Job, lags: dict[tuple[str, int], int]) -> TaskStatus:
+def _task(session: Session, job: Job, lags: dict[tuple[str, int], int]) -> TaskStatus:
     name, partition = job.id
     if job.running is None:
         return TaskStatus(
@@ -53,6 +53,7 @@ def _task(job: Job, lags: dict[tuple[str, int], int]) -> TaskStatus:
         sub_topology=name,
         partition=partition,
         role=job.role,
+        waits_for=session.processor.upstreams[name].long_wait,
         lags={
             topic: lags[topic, partition] + task.buffered(topic) for topic in task.topics if (topic, partition) in lags
         },

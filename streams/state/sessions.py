@@ -33,13 +33,16 @@ class SessionStore(TimedStore[K, V]):
         budget: CacheBudget | None = None,
         *,
         retention_ms: int | None,
+        is_paced: bool = False,
     ) -> None:
-        super().__init__(name, key, value, backend, budget, retention_ms=retention_ms, indexed=True, suffix_size=8)
+        super().__init__(
+            name, key, value, backend, budget, retention_ms=retention_ms, indexed=True, suffix_size=8, is_paced=is_paced
+        )
 
     @property
     def oldest_end(self) -> int:
         """Sessions that end before this have expired."""
-        return self._time - self._retention
+        return self._horizon
 
     def get(self, key: K, start: int, end: int) -> V | None:
         row = self._cache.get(head(DATA, end) + self.key_serde.encode(key) + _suffix(start))

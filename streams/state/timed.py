@@ -6,19 +6,23 @@
 The time is a window's start or a session's end. The suffix tells apart the rows of one key and time. Both kinds of
 rows begin with a time, so expiry deletes two spans, once for each segment of time. Until then, reads by key hide what
 is older than the retention. As in Kafka Streams, the retention counts back from the latest time that was written.
+
+Behind a repartition topic, windows far before that time may still be open. Such a store is *paced*: its retention
+counts back from no later than a limit that its step sets. The limit is a row, so restores and standbys follow it too.
 """
 
 from __future__ import annotations
 
 import struct
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
 from typing import Final
 
 from barnabas.streams.serdes import Serde
 from barnabas.streams.state.backend import Backend, Checkpoint
 from barnabas.streams.state.cache import CacheBudget
 from barnabas.streams.state.ordered import Row, Span
-from barnabas.streams.state.store import K, Store, V
+from barnabas.streams.state.store import K, Store, V, read_stamp, stamp
 
 EARLIEST: Final = -(1 << 62)
 FOREVER: Final = 1 << 62
@@ -29,6 +33,9 @@ BIAS: Final = 1 << 63
 """With this added, the bytes of negative times sort before those of positive ones."""
 HEAD: Final = struct.Struct(">BQ")
 _MIN_SEGMENT_MS: Final = 60_000
+_FEW_SEGMENTS: Final = 4
+_LIMIT: Final = HEAD.pack(DATA, EARLIEST - 1 + BIAS)
+"""The key of a paced store's limit. No span of time includes it."""
 
 
 def head(space: int, time: int) -> bytes:
@@ -60,7 +67,9 @@ class TimedStore(Store[K, V]):
         retention_ms: int | None,
         indexed: bool,
         suffix_size: int,
+        is_paced: bool,
     ) -> None:
+        self._is_paced: Final = is_paced
         super().__init__(name, key, value, backend, budget)
         self.retention_ms: Final = retention_ms
         self._retention: Final = FOREVER if retention_ms is None else min(retention_ms, FOREVER)
@@ -68,10 +77,38 @@ class TimedStore(Store[K, V]):
         self._indexed: Final = indexed
         self._suffix_size: Final = suffix_size
 
+    def aborted(self) -> None:
+        super().aborted()
+        self._limit = self._sent_limit = self._committed_limit()
+
+    def expire_up_to(self, time: int) -> None:
+        """Raise the limit of a paced store."""
+        if time > self._limit:
+            self._limit = time
+            self._cache.put(_LIMIT, stamp(time))
+
+    def time_of_row(self, number: int, earliest: int, latest: int) -> int | None:
+        """The time of the row that has so many before it in this range, if there is one."""
+        if latest < earliest:
+            return None
+        row = next(islice(self._cache.scan(time_span(DATA, earliest, latest)), number, None), None)
+        return None if row is None else time_of(row[0])
+
+    @property
+    def _horizon(self) -> int:
+        """Where the retention ends."""
+        return min(self._time, self._limit) - self._retention
+
+    def _committed_limit(self) -> int:
+        if not self._is_paced:
+            return FOREVER
+        row = self._backend.get(_LIMIT)
+        return read_stamp(row)[0] if row else -1
+
     def _write(self, time: int, key: bytes, suffix: bytes, row: bytes) -> None:
         if time > self._time:
             self._time = time
-        elif time < self._time - self._retention and row:
+        elif time < self._time - self._retention and row and time < self._horizon:
             return
         row_key = HEAD.pack(DATA, time + BIAS) + key + suffix
         if not row and self._sent[0] < time < self._time:
@@ -100,8 +137,8 @@ class TimedStore(Store[K, V]):
         """The rows of data of one key in the order of time, found through the index."""
         low, high = time_span(DATA, earliest, latest)
         assert high is not None
-        segments = range(earliest // self._segment_ms, min(latest, self._time) // self._segment_ms + 1)
-        for segment in reversed(segments) if reverse else segments:
+        first, last = earliest // self._segment_ms, min(latest, self._time) // self._segment_ms
+        for segment in self._segments(first, last, reverse):
             prefix = self._index_prefix(segment, key)
             for found, _ in self._cache.scan(Span(prefix + low, prefix + high), reverse=reverse):
                 place = found[len(prefix) :]
@@ -109,23 +146,37 @@ class TimedStore(Store[K, V]):
                 if row := self._cache.get(row_key):
                     yield row_key, row
 
+    def _segments(self, first: int, last: int, reverse: bool) -> Iterator[int]:
+        """Those in this range that may have rows. A paced store can span years."""
+        while last - first >= _FEW_SEGMENTS:
+            if (row := self._cache.first(time_span(INDEX, first, last), reverse=reverse)) is None:
+                return
+            yield (segment := time_of(row[0]))
+            first, last = (first, segment - 1) if reverse else (segment + 1, last)
+        yield from range(last, first - 1, -1) if reverse else range(first, last + 1)
+
     def _layout(self) -> str:
         return f"{self.kind} {self._suffix_size} {self._segment_ms if self._indexed else 'unindexed'}"
 
     def _logged(self, rows: dict[bytes, bytes]) -> dict[bytes, bytes]:
+        self._sent_limit = self._limit
         return {key: row for key, row in rows.items() if key[0] == DATA} if self._indexed else rows
 
     def _restored(self, rows: dict[bytes, bytes]) -> Iterable[Row]:
+        limit = rows.pop(_LIMIT, None)
+        if limit and self._is_paced:
+            self._limit = self._sent_limit = read_stamp(limit)[0]
         if rows:
             self._time = max(self._time, time_of(max(rows)))
-        oldest = head(DATA, self._time - self._retention)
+        oldest = head(DATA, self._horizon)
         kept = [(key, row) for key, row in rows.items() if key >= oldest or not row]
         if self._indexed:
             kept += [(self._index_key(key), row and PRESENT) for key, row in kept]
-        return kept
+        return [*kept, (_LIMIT, limit)] if limit else kept
 
     def _expired(self, checkpoint: Checkpoint) -> Sequence[Span]:
-        before, now = ((at.time - self._retention) // self._segment_ms for at in (self._backend.checkpoint, checkpoint))
+        times = min(self._backend.checkpoint.time, self._committed_limit()), min(checkpoint.time, self._sent_limit)
+        before, now = ((time - self._retention) // self._segment_ms for time in times)
         if now == before or self.retention_ms is None:
             return ()
         return time_span(DATA, EARLIEST, now * self._segment_ms - 1), time_span(INDEX, EARLIEST, now - 1)

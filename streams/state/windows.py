@@ -32,6 +32,7 @@ class WindowStore(TimedStore[K, V]):
         retention_ms: int | None,
         duplicates: bool = False,
         indexed: bool = True,
+        is_paced: bool = False,
     ) -> None:
         super().__init__(
             name,
@@ -42,13 +43,14 @@ class WindowStore(TimedStore[K, V]):
             retention_ms=retention_ms,
             indexed=indexed or duplicates,
             suffix_size=8 if duplicates else 0,
+            is_paced=is_paced,
         )
         self.duplicates = duplicates
 
     @property
     def oldest_start(self) -> int:
         """Windows that start before this have expired."""
-        return self._time - self._retention + 1
+        return self._horizon + 1
 
     def get(self, key: K, start: int) -> V | None:
         entry = self.entry(key, start)
@@ -56,7 +58,7 @@ class WindowStore(TimedStore[K, V]):
 
     def entry(self, key: K, start: int) -> tuple[V, int] | None:
         """The value and its timestamp."""
-        if start <= self._time - self._retention:
+        if start <= self._time - self._retention and start <= self._horizon:
             return None
         row = self._cache.get(HEAD.pack(DATA, start + BIAS) + self.key_serde.encode(key))
         return (self.value_serde.decode(row[8:]), read_stamp(row)[0]) if row else None
@@ -86,7 +88,7 @@ class WindowStore(TimedStore[K, V]):
     def put_all(self, keys: Sequence[bytes], start: int, values: Sequence[V], timestamps: Sequence[int]) -> None:
         """Like `put` for many encoded keys of one window, but much quicker. Only for a store without an index."""
         assert not self._indexed
-        if keys and start >= self._time - self._retention:
+        if keys and start >= self._horizon:
             self._time = max(self._time, start)
             row_keys = map(head(DATA, start).__add__, keys)
             rows = map(bytes.__add__, map(stamp, timestamps), map(self.value_serde.encode, values))

@@ -149,6 +149,24 @@ class Step(ABC):
         return batch.where(present)
 
 
+class WindowedStep(Step):
+    """A step whose windows close as its timestamps grow. Behind a repartition topic, a `Pace` holds that back."""
+
+    STRIDE: Final = 10_000
+
+    @abstractmethod
+    def limit_time(self, limit: int) -> None:
+        """Close the windows that this time closes, and from now on no others. None opens again."""
+
+    @abstractmethod
+    def wanted_time(self) -> int | None:
+        """The time that the step would have without the limit. None if that would make no difference."""
+
+    @abstractmethod
+    def stride_to(self, time: int) -> int:
+        """This time, or an earlier one if that already gives `STRIDE` results."""
+
+
 def each(function: Callable[..., Any], count: int, *columns: Iterable[Any]) -> tuple[list[Any], dict[int, Exception]]:
     """The results of `count` calls, and the exceptions by index. A call that failed has the result None."""
     results: list[Any] = []

@@ -22,11 +22,12 @@ from barnabas.client.positions import OffsetAndMetadata
 from barnabas.streams.errors import SchemaNotLookedUp, StepFailed
 from barnabas.streams.policies import Policies
 from barnabas.streams.steps.batch import Batch, RawColumns
-from barnabas.streams.steps.step import Forward, Step
+from barnabas.streams.steps.step import Forward, Step, WindowedStep
 from barnabas.streams.task.checkpoint import Checkpoint
 from barnabas.streams.task.context import Shared, StepContext
 from barnabas.streams.task.inputs import Input, Inputs
 from barnabas.streams.task.outputs import Route, Write
+from barnabas.streams.task.pace import Pace
 from barnabas.streams.task.ready import Counters, Ready
 from barnabas.streams.task.wiring import children_of, one_by_one
 from barnabas.streams.topology.nodes import Node, Sink
@@ -41,6 +42,7 @@ class Task:
         partition_counts: by topic. It must have the task's inputs and outputs.
         committed: by input topic, the group's offset for this partition, where there is one.
         max_idle: seconds to wait for an input that is read to its end. None never waits for any input.
+        is_paced: whether windows behind a repartition topic wait until the shell gives `pace` a clearance.
     """
 
     def __init__(
@@ -54,6 +56,7 @@ class Task:
         committed: Mapping[str, OffsetAndMetadata],
         policies: Policies,
         max_idle: float | None = 0.0,
+        is_paced: bool = False,
         now: float,
     ) -> None:
         self.plan: Final = plan
@@ -77,6 +80,8 @@ class Task:
         """The topics that the user's functions have chosen so far."""
         self._wire(partition_counts)
         self._limiting: Final = [step for step in self._steps if step.room() is not None]
+        paced = [step for node, step in zip(plan.nodes, self._steps, strict=True) if is_paced and node in plan.paced]
+        self.pace: Final = Pace([step for step in paced if isinstance(step, WindowedStep)], self._inputs)
         for step in self._steps:
             step.start()
 
@@ -126,6 +131,7 @@ class Task:
         It stops before the first record whose timestamp is `limit` or later.
         """
         self._shared.now = now
+        self._keep_pace()  # with async steps under load, no call is in flight only just after a commit
         done = 0
         while (room := self._room(most - done)) > 0 and (chosen := self._choose(now)) is not None:
             one, before = chosen
@@ -151,11 +157,14 @@ class Task:
     def tick(self, now: float) -> None:
         """Run the timers on the clock, and close the windows of silent inputs."""
         self._shared.now = now
+        self._keep_pace()
         for step in self._steps:
             step.tick(now)
 
     def next_deadline(self) -> float | None:
         """When `tick` or `process` may have work, even if nothing else happens."""
+        if self.pace.is_due and not self._shared.in_flight:
+            return self._shared.now
         deadlines = [self._inputs.idle_until, *(step.next_deadline() for step in self._steps)]
         return min((deadline for deadline in deadlines if deadline is not None), default=None)
 
@@ -200,6 +209,10 @@ class Task:
             except StepFailed as error:
                 errors.append(error)
         return errors
+
+    def _keep_pace(self) -> None:
+        if not self._shared.in_flight:
+            self.pace.go_on()
 
     def _room(self, most: int) -> int:
         if self._shared.look_ups:

@@ -30,6 +30,8 @@ class StoreSpec(msgspec.Struct, frozen=True):
     """Whether a window store can find one key's windows without looking into every window."""
     in_memory: bool | None = None
     """None leaves it to the application's option."""
+    is_paced: bool = False
+    """Whether its step says when entries may expire. The topology sets this."""
 
     def open(self, backend: Backend | None = None, budget: CacheBudget | None = None) -> Store[Any, Any]:
         """One partition of the store. Without a backend it lives in memory."""
@@ -41,10 +43,14 @@ class StoreSpec(msgspec.Struct, frozen=True):
                 return VersionedStore(*common, history_ms=self.retention or 0)
             case "window":
                 return WindowStore(
-                    *common, retention_ms=self.retention, duplicates=self.duplicates, indexed=self.indexed
+                    *common,
+                    retention_ms=self.retention,
+                    duplicates=self.duplicates,
+                    indexed=self.indexed,
+                    is_paced=self.is_paced,
                 )
             case "session":
-                return SessionStore(*common, retention_ms=self.retention)
+                return SessionStore(*common, retention_ms=self.retention, is_paced=self.is_paced)
 
 
 class Source(msgspec.Struct, frozen=True):
@@ -107,6 +113,8 @@ class Node(msgspec.Struct, eq=False):
     routing: Routing | None = None
     closing: Callable[[int], int] | None = None
     """For an aggregate in windows, the next timestamp after a given one that closes a window."""
+    has_windows: bool = False
+    """Whether its step is a `WindowedStep`."""
 
     @property
     def stores(self) -> tuple[str, ...]:

@@ -34,6 +34,15 @@ class SubTopology(msgspec.Struct, frozen=True, eq=False):
     """Whether it fills a global table. Every process runs it for all partitions. Its store has no changelog."""
     closings: tuple[Callable[[int], int], ...] = ()
     """The `closing` of each node that it feeds through one repartition topic."""
+    paced: tuple[Node, ...] = ()
+    """Its nodes that have windows and get records from a repartition topic."""
+    stages: tuple[tuple[str, ...], ...] = ()
+    """The topics on the way to those nodes. Each stage feeds the next, and the last has its own repartition topics."""
+
+    def is_fed_by_many(self, partitions: Mapping[str, int]) -> bool:
+        """Whether records can overtake each other on the way to its paced nodes."""
+        writers = [sum(partitions[topic] for topic in stage) for stage in self.stages[:-1]]
+        return bool(writers) and max(*writers, len(self.sources)) > 1
 
     def task_count(self, partitions: Mapping[str, int]) -> int:
         """The number of its tasks, which is also that of its changelogs' partitions."""
@@ -56,6 +65,11 @@ class Topology:
         self.global_stores: Final = frozenset(
             store for node in self.nodes if self._feeding[node] <= global_topics for store in node.writes
         )
+        self._paced: Final = [
+            it for it in self.nodes if it.has_windows and self._feeding[it] & self.repartitions.keys()
+        ]
+        for spec in [self.stores[store] for node in self._paced for store in node.writes]:
+            self.stores[spec.name] = msgspec.structs.replace(spec, is_paced=spec.retention is not None)
         parts = self._split()
         self.sub_topologies: Final = tuple(part for part in parts if not part.is_global)
         self.global_tables: Final = tuple(part for part in parts if part.is_global)
@@ -121,8 +135,20 @@ class Topology:
             written = {node.sink.topic for node in nodes if node.sink} & self.repartitions.keys()
             closings = tuple(node.closing for node in self.nodes if node.closing and self._feeding[node] & written)
             stores = {name: self.stores[name] for name in used}
-            parts.append(SubTopology(min(sources), nodes, sources, stores, is_global, closings))
+            paced = tuple(node for node in self._paced if node in members)
+            stages = self._stages(paced)
+            parts.append(SubTopology(min(sources), nodes, sources, stores, is_global, closings, paced, stages))
         return sorted(parts, key=lambda part: part.name)
+
+    def _stages(self, nodes: Iterable[Node]) -> tuple[tuple[str, ...], ...]:
+        stages: list[tuple[str, ...]] = []
+        topics = {topic for node in nodes for topic in self._feeding[node] if topic in self.repartitions}
+        while topics:
+            stages.insert(0, tuple(sorted(topics)))
+            internal = topics & self.repartitions.keys()
+            writers = [node for node in self.nodes if node.sink and node.sink.topic in internal]
+            topics = {topic for node in writers for topic in self._feeding[node]}
+        return tuple(stages)
 
     def _copartition_groups(self) -> list[tuple[str, ...]]:
         meeting = [[topic for node in users for topic in self._feeding[node]] for users in self._users_of_stores()]

@@ -17,7 +17,7 @@ class HoppingAggregate(WindowedAggregate):
     """Reads and writes the store for each record and window."""
 
     def __init__(self, context: Context, windowing: Windowing, windows: TimeWindows) -> None:
-        super().__init__(context, windowing, delay=windows.size + windows.grace - 1)
+        super().__init__(context, windowing, delay=windows.size + windows.grace - 1, spacing=windows.advance)
         self._windows: Final = windows
 
     def _add(self, updates: Results, row: int, key: Any, value: Any, timestamp: int) -> bool:

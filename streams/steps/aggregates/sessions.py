@@ -7,7 +7,7 @@ its start and end, so a session that grows is deleted, and another takes its pla
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import groupby
+from itertools import groupby, takewhile
 from operator import itemgetter
 from typing import Any, Final
 
@@ -28,7 +28,8 @@ class SessionAggregate(WindowedAggregate):
 
     def _add(self, updates: Results, row: int, key: Any, value: Any, timestamp: int) -> bool:
         store, fold = self._store, self._fold
-        near = list(store.find(key, max(timestamp - self._gap, self._first_open), timestamp + self._gap))
+        later = store.find(key, max(timestamp - self._gap, self._first_open))
+        near = list(takewhile(lambda found: found[0] <= timestamp + self._gap, later))  # open sessions never overlap
         start = min([timestamp, *(start for start, _, _ in near)])
         end = max([timestamp, *(end for _, end, _ in near)])
         if end < self._first_open:

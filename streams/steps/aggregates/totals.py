@@ -101,7 +101,7 @@ class TumblingTotals(HoppingAggregate):
     def _in_time(self, batch: Batch) -> Batch:
         """Move time on, and report the late records."""
         size, oldest, newest = self._windows.size, min(batch.timestamps), max(batch.timestamps)
-        if oldest - oldest % size >= max(self._first_open, newest - self._delay):
+        if oldest - oldest % size >= max(self._first_open, min(newest, self._limit) - self._delay):
             self._observe(newest)
             return batch
         is_in_time = []

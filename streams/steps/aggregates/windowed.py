@@ -17,9 +17,10 @@ from typing import Any, Final
 import msgspec
 
 from barnabas.streams.serdes import PYTHON_KEY, Windowed
+from barnabas.streams.state.timed import FOREVER
 from barnabas.streams.steps.aggregates.fold import Fold
 from barnabas.streams.steps.batch import Batch, Results
-from barnabas.streams.steps.step import Context, Step
+from barnabas.streams.steps.step import Context, WindowedStep
 from barnabas.streams.steps.tables import NO_KEY, PerCommit
 
 FINAL: Final = "final"
@@ -40,14 +41,18 @@ class Windowing(msgspec.Struct, frozen=True):
     """After so many seconds without a record, the clock closes windows."""
 
 
-class WindowedAggregate(Step):
+class WindowedAggregate(WindowedStep):
     """A subclass says how a record changes its windows, and how to list windows by position."""
 
-    def __init__(self, context: Context, windowing: Windowing, delay: int) -> None:
+    def __init__(self, context: Context, windowing: Windowing, delay: int, spacing: int = 1) -> None:
         super().__init__(context)
         self._store: Final = context.store(windowing.store)
         self._fold: Final = windowing.fold
         self._delay: Final = delay
+        self._spacing: Final = spacing
+        """Positions are multiples of this."""
+        self._limit = FOREVER
+        self._silent_time = -1
         self._silence: Final = windowing.silence
         self._marks: Final = f"{windowing.store}/open", f"{windowing.store}/newest"
         self._first_open = context.marks.get(self._marks[0], 0)
@@ -70,10 +75,30 @@ class WindowedAggregate(Step):
     def process(self, batch: Batch) -> None:
         batch = self.without_nulls(batch, batch.keys, NO_KEY)
         if batch.keys:
+            self._store.expire_up_to(min(max(batch.timestamps), self._limit))
             self._add_all(batch)
-            self._last_record_at = self.context.now
+            self._last_record_at, self._silent_time = self.context.now, -1
             self._next_look = self.context.now + (self._silence or 0)
             self._close()
+
+    def start(self) -> None:
+        if self._first_open:
+            self._store.expire_up_to(self._first_open + self._delay)
+
+    def limit_time(self, limit: int) -> None:
+        self._limit = limit
+        self._catch_up()
+
+    def wanted_time(self) -> int | None:
+        time, next_position = max(self._newest, self._silent_time), self._first_open + -self._first_open % self._spacing
+        return time if time - self._delay > next_position else None
+
+    def stride_to(self, time: int) -> int:
+        if self._final is None:
+            return time
+        last = min(time, max(self._newest, self._silent_time)) - self._delay - 1
+        position: int | None = self._store.time_of_row(self.STRIDE, self._first_open, last)
+        return time if position is None else position + self._delay + 1
 
     def flush(self) -> None:
         self._per_commit.flush()
@@ -90,8 +115,15 @@ class WindowedAggregate(Step):
         self._next_look = now + _LOOK_AT_SILENCE_EVERY
         if (until := self.context.caught_up_at()) >= self._last_record_at + (self._silence or 0):
             silent_for = round((until - self._last_record_at) * 1000)
-            self._first_open = max(self._first_open, self._newest + min(silent_for - self._delay, 1))
+            self._silent_time = self._newest + min(silent_for, self._delay + 1)
+            self._catch_up()
+
+    def _catch_up(self) -> None:
+        time = min(max(self._newest, self._silent_time), self._limit)
+        if time - self._delay > self._first_open:
+            self._first_open = time - self._delay
             self._close()
+            self._store.expire_up_to(time)
 
     def _add_all(self, batch: Batch) -> None:
         updates = Results(batch, is_table=True)
@@ -115,7 +147,7 @@ class WindowedAggregate(Step):
     def _observe(self, timestamp: int) -> None:
         if timestamp > self._newest:
             self._newest = timestamp
-            self._first_open = max(self._first_open, timestamp - self._delay)
+            self._first_open = max(self._first_open, min(timestamp, self._limit) - self._delay)
 
     def _late(self, batch: Batch, row: int) -> None:
         timestamp = batch.timestamps[row]

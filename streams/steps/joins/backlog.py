@@ -47,6 +47,10 @@ class Backlog:
         if timestamp >= self._oldest:
             self._store.delete(key, timestamp)
 
+    def time_of_record(self, number: int, latest: int) -> int | None:
+        """The timestamp of the record that has so many before it, unless that is after `latest`."""
+        return self._store.time_of_row(number, self._oldest, latest)
+
     def take_until(self, latest: int) -> Batch:
         """Remove the records up to this time. They come in the order of time, then of key, then of arrival."""
         taken = Batch.without_source([], [], [])

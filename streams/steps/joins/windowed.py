@@ -17,11 +17,12 @@ from typing import Any, Final
 import msgspec
 
 from barnabas.streams.state import WindowStore
+from barnabas.streams.state.timed import FOREVER
 from barnabas.streams.steps.aggregates.fold import spare
 from barnabas.streams.steps.batch import Batch
 from barnabas.streams.steps.joins.backlog import Backlog
 from barnabas.streams.steps.joins.joiner import Joiner, Side
-from barnabas.streams.steps.step import Context, Step
+from barnabas.streams.steps.step import Context, Step, WindowedStep
 from barnabas.streams.steps.tables import NO_KEY, NO_VALUE
 
 _LOOK_AT_SILENCE_EVERY: Final = 0.5
@@ -65,7 +66,7 @@ class MarkSide(Step):
         self.forward(batch.with_values([(self._side, value) for value in batch.values]))
 
 
-class WindowJoin(Step):
+class WindowJoin(WindowedStep):
     """Takes the records of two `MarkSide` steps. Only the sides that the joiner keeps have a backlog."""
 
     def __init__(
@@ -82,6 +83,9 @@ class WindowJoin(Step):
         self._stores: Final[dict[Side, WindowStore[Any, Any]]] = {side: context.store(stores[side]) for side in Side}
         self._unmatched: Final = {side: Backlog(context.store(name)) for side, name in backlogs.items()}
         self._time_mark: Final = f"{stores[Side.LEFT]}/time"
+        self._limit_mark: Final = f"{stores[Side.LEFT]}/limit"
+        self._limit = FOREVER
+        self._silent_time = -1
         self._newest_marks: Final = {side: f"{stores[side]}/newest" for side in Side}
         """Each side's highest timestamp. Unlike in its store, records without a value count, as in Kafka Streams."""
         self._last_record_at = context.now
@@ -90,22 +94,40 @@ class WindowJoin(Step):
 
     def process(self, batch: Batch) -> None:
         self._begin_silence()
+        self._expire_up_to(min(max(batch.timestamps), self._limit))
         for marked in batch.singles():
             (side, value), timestamp = marked.values[0], marked.timestamps[0]
             record = marked.with_values([value])
-            time, has_key = self._raise_mark(self._time_mark, timestamp), record.keys[0] is not None
+            time, has_key = min(self._raise_mark(self._time_mark, timestamp), self._limit), record.keys[0] is not None
             if has_key:
                 self._raise_mark(self._newest_marks[side], timestamp)
             if value is None:
                 self.context.null(record, 0, NO_VALUE)
             elif has_key:
-                if timestamp == time:
+                if timestamp >= time:
                     self._close_windows(time)
                 self._pair_up(side, record, time)
             elif self._joiner.keeps(side):
                 self._forward_alone(side, record)
             else:
                 self.context.null(record, 0, NO_KEY)
+
+    def limit_time(self, limit: int) -> None:
+        marks = self.context.marks
+        marks.setdefault(self._limit_mark, marks.get(self._time_mark, -1))
+        self._limit = self._raise_mark(self._limit_mark, limit)
+        self._close_windows(min(self._unlimited_time(), limit))
+        self._expire_up_to(self._limit)
+
+    def wanted_time(self) -> int | None:
+        return time if (time := self._unlimited_time()) > self._limit else None
+
+    def stride_to(self, time: int) -> int:
+        for side, backlog in self._unmatched.items():
+            last = self._window.last_closed(side, min(time, self._unlimited_time()))
+            if (found := backlog.time_of_record(self.STRIDE, last)) is not None:
+                time = found + self._window.reach(side) + self._window.grace + 1
+        return time
 
     def next_deadline(self) -> float | None:
         return self._next_look
@@ -117,12 +139,20 @@ class WindowJoin(Step):
         self._next_look = now + _LOOK_AT_SILENCE_EVERY
         if (until := self.context.caught_up_at()) >= self._last_record_at + (self._window.silence or 0) / 1000:
             silent_for = round((until - self._last_record_at) * 1000)
-            self._close_windows(self.context.marks.get(self._time_mark, 0) + silent_for)
+            self._silent_time = self.context.marks.get(self._time_mark, 0) + silent_for
+            self._close_windows(min(self._silent_time, self._limit))
             if silent_for > self._window.retention:
                 self._next_look = None
 
+    def _unlimited_time(self) -> int:
+        return max(self.context.marks.get(self._time_mark, -1), self._silent_time)
+
+    def _expire_up_to(self, time: int) -> None:
+        for store in self._stores.values():
+            store.expire_up_to(time)
+
     def _begin_silence(self) -> None:
-        self._last_record_at = self.context.now
+        self._last_record_at, self._silent_time = self.context.now, -1
         self._next_look = None if self._window.silence is None else self.context.now + self._window.silence / 1000
 
     def _raise_mark(self, name: str, timestamp: int) -> int:
@@ -151,7 +181,7 @@ class WindowJoin(Step):
     def _partners(self, side: Side, key: Any, timestamp: int) -> list[Timed]:
         """The records of the other side that are close enough, and have not expired."""
         window = self._window
-        oldest = self.context.marks.get(self._newest_marks[side.other], 0) - window.retention + 1
+        oldest = min(self.context.marks.get(self._newest_marks[side.other], 0), self._limit) - window.retention + 1
         earliest, latest = max(oldest, timestamp - window.reach(side.other)), timestamp + window.reach(side)
         return [(at, partner) for at, partner, _ in self._stores[side.other].fetch(key, earliest, latest)]
 

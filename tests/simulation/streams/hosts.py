@@ -137,7 +137,7 @@ class Host:
         self.disk = Disk(self.rng)
         self.downtime = 0.0
         self.process: Process | None = None
-        self._new_app = new_app
+        self.new_app: Final = new_app
 
     def note(self, what: str) -> None:
         self.cluster.trace.note(self.name, what)
@@ -149,7 +149,7 @@ class Host:
                 seconds, self.downtime = self.downtime, 0.1
                 await trio.sleep(seconds)
                 self.note("starts")
-                self.process = Process(self, self._new_app(), nursery)
+                self.process = Process(self, self.new_app(), nursery)
                 nursery.start_soon(self.process.run)
                 await self.process.over.wait()
                 self.process = None

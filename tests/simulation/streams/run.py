@@ -15,6 +15,7 @@ import trio
 
 from barnabas.client import Admin, NewTopic
 from barnabas.client import Cluster as ClientCluster
+from barnabas.streams.topology.topology import Topology
 from tests.simulation.faults.schedule import Nemesis, Plan
 from tests.simulation.streams import faults, shop
 from tests.simulation.streams.hosts import Host
@@ -37,6 +38,9 @@ class Scenario:
     standbys: int = 0
     in_memory: bool = False
     guarantee: str = "exactly_once"
+    regrouped: str = ""
+    backlog: float = 0.0
+    """For so many seconds, orders arrive before the first instance starts."""
 
     @classmethod
     def drawn(cls, seed: int) -> Scenario:
@@ -48,6 +52,8 @@ class Scenario:
             standbys=rng.choice([0, 1]),
             in_memory=rng.random() < 0.2,
             guarantee="at_least_once" if rng.random() < 0.15 else "exactly_once",
+            regrouped=rng.choice(["", *shop.REGROUPED]),
+            backlog=rng.choice([0.0, 10.0]),
         )
 
 
@@ -58,13 +64,16 @@ def run_seed(seed: int, scenario: Scenario | None = None, trace: Trace | None = 
 
 
 async def _story(cluster: Cluster, client: ClientCluster, scenario: Scenario) -> None:
-    outputs = [NewTopic(f"{name}-{output}", 1) for name in ("shop", "calm") for output in shop.OUTPUTS]
+    outputs = [
+        NewTopic(f"{name}-{output}", 1) for name in ("shop", "calm") for output in shop.outputs(scenario.regrouped)
+    ]
     await Admin(client).create_topics([NewTopic("orders", shop.PARTITIONS), NewTopic("prices", 2), *outputs])
     customers = shop.Customers(random.Random(f"{cluster.seed}/customers"))
     troubled = partial(
         shop.build,
         "shop",
         cluster.bootstrap,
+        scenario.regrouped,
         guarantee=scenario.guarantee,
         standbys=scenario.standbys,
         in_memory=scenario.in_memory,
@@ -79,18 +88,21 @@ async def _story(cluster: Cluster, client: ClientCluster, scenario: Scenario) ->
     async with trio.open_nursery() as running:
         async with trio.open_nursery() as ordering:
             await ordering.start(customers.run, client)
+            if scenario.backlog:
+                await trio.sleep(scenario.backlog)
             for host in hosts:
                 running.start_soon(host.run)
             await _disturb(cluster, hosts, scenario)
             customers.is_closed = True
-        await _settle(client, "shop", hosts)
+        await _settle(client, hosts)
         running.cancel_scope.cancel()
     async with trio.open_nursery() as running:
-        calm = Host(cluster, "client-3", partial(shop.build, "calm", cluster.bootstrap))
+        calm = Host(cluster, "client-3", partial(shop.build, "calm", cluster.bootstrap, scenario.regrouped))
         running.start_soon(calm.run)
-        await _settle(client, "calm", [calm])
+        await _settle(client, [calm])
         running.cancel_scope.cancel()
-    _compare(await shop.results(client, "shop"), await shop.results(client, "calm"), customers, scenario)
+    got, expected = [await shop.results(client, name, scenario.regrouped) for name in ("shop", "calm")]
+    _compare(got, expected, customers, scenario)
 
 
 async def _disturb(cluster: Cluster, hosts: Sequence[Host], scenario: Scenario) -> None:
@@ -105,27 +117,40 @@ async def _disturb(cluster: Cluster, hosts: Sequence[Host], scenario: Scenario) 
     await nemesis.heal()
 
 
-async def _settle(client: ClientCluster, name: str, hosts: Sequence[Host]) -> None:
+async def _settle(client: ClientCluster, hosts: Sequence[Host]) -> None:
     """Wait until the tasks are spread evenly, and the group has committed the ends of all its inputs."""
     end = trio.current_time() + PATIENCE
-    while wrong := _unbalanced(hosts) or await _behind(client, name):
+    topology = hosts[0].new_app().topology()
+    while wrong := _unbalanced(hosts, topology) or await _behind(client, topology) or _closing(hosts):
         if trio.current_time() > end:
             raise Violation(f"{PATIENCE:g} s after the last fault, {wrong}")
         await trio.sleep(0.5)
 
 
-def _unbalanced(hosts: Sequence[Host]) -> str:
+def _closing(hosts: Sequence[Host]) -> str:
+    sessions = [host.process.instance.session for host in hosts if host.process is not None]
+    for job in [job for session in sessions if session for job in session.roster.jobs.values() if job.part.paced]:
+        if job.role != "active":
+            continue
+        if (it := job.running) is None or it.task.pace.clearance or it.task.pace.wanted_time() is not None:
+            return f"the task {job} has windows to close"
+        if it.task.positions() != it.committed:
+            return f"the task {job} has not committed"
+    return ""
+
+
+def _unbalanced(hosts: Sequence[Host], topology: Topology) -> str:
     statuses = [host.process.instance.status() for host in hosts if host.process is not None]
     loads = [sum(task.role == "active" for task in status.tasks) for status in statuses]
-    is_even = loads == [2 * shop.PARTITIONS // len(hosts)] * len(hosts)
+    is_even = loads == [len(topology.sub_topologies) * shop.PARTITIONS // len(hosts)] * len(hosts)
     return "" if is_even and all(status.state == "running" for status in statuses) else f"the instances are {statuses}"
 
 
-async def _behind(client: ClientCluster, name: str) -> str:
+async def _behind(client: ClientCluster, topology: Topology) -> str:
     admin = Admin(client)
-    for topic in ("orders", f"{name}-revenue-repartition"):  # in this order: the first one feeds the second
+    for topic in ("orders", *topology.repartitions):  # in this order: the first one feeds the others
         ends = await admin.list_offsets({(topic, number): "latest" for number in range(shop.PARTITIONS)})
-        committed = await admin.group_offsets(name)
+        committed = await admin.group_offsets(topology.application)
         for place, end in ends.items():
             if isinstance(end, Exception) or (committed[place].offset if place in committed else 0) < end.offset:
                 return f"{place} ends at {end}, and {committed.get(place)} is committed"
@@ -140,12 +165,16 @@ def _compare(got: Results, calm: Results, customers: shop.Customers, scenario: S
     revenue = {key: values[-1] for (output, key), values in calm.items() if output == "revenue"}
     if numbers != list(range(1, customers.count + 1)) or revenue != customers.revenue:
         raise Violation(f"even the undisturbed run is wrong: {revenue} instead of {dict(customers.revenue)}")
+    if scenario.regrouped and not any(output == "sold" for output, _ in calm):
+        raise Violation("even in the undisturbed run, no window behind the repartition topic has a result")
     for place in sorted(got.keys() | calm.keys()):
         output, values, expected = place[0], got[place], calm[place]
         if scenario.guarantee == "at_least_once":
             is_right = output != "copies" or set(values) == set(expected)
         elif output == "revenue":  # the partitions that feed a product interleave in any way
             is_right = (len(values), values[-1:]) == (len(expected), expected[-1:])
+        elif output == "sold":
+            is_right = sorted(values) == sorted(expected)
         else:
             is_right = values == expected
         if not is_right:

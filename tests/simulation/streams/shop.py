@@ -2,6 +2,7 @@
 
 Its results do not depend on timing, so two runs must agree. It has a store on disk and one in memory, a repartition
 topic, a global table, an async step, and windows that drop late records by a time which must survive each crash.
+With `regrouped`, it also has windows behind a repartition topic, whose grace is much shorter than a takeover.
 """
 
 from __future__ import annotations
@@ -15,11 +16,20 @@ from typing import Any, Final
 import trio
 
 from barnabas.client import Cluster, Consumer, Producer
-from barnabas.streams import App, tumbling
+from barnabas.streams import App, hopping, session, sliding, tumbling
 
 PARTITIONS: Final = 3
 PRICES: Final = {f"product-{number}": number + 1 for number in range(5)}
-OUTPUTS: Final = ("copies", "seen", "revenue", "spent")
+_OUTPUTS: Final = ("copies", "seen", "revenue", "spent")
+_GRACE: Final = 0.6
+"""The orders of one call span half a second, and reach their partitions in any order."""
+_WINDOWS: Final = {
+    "tumbling": tumbling(1, grace=_GRACE),
+    "hopping": hopping(1, every=0.5, grace=_GRACE),
+    "sliding": sliding(0.5, grace=_GRACE),
+    "session": session(0.3, grace=_GRACE),
+}
+REGROUPED: Final = (*_WINDOWS, "join")
 _USERS: Final = 8
 _FIRST_TIME: Final = 1_750_000_000_000
 
@@ -37,7 +47,7 @@ async def _look_up(order: Order) -> int:
     return order.number
 
 
-def build(name: str, bootstrap: str, **options: Any) -> App:
+def build(name: str, bootstrap: str, regrouped: str = "", **options: Any) -> App:
     app = App(name, bootstrap, **options)
     orders = app.stream("orders", key=str, value=Order, timestamp=lambda order: order.time)
     prices = app.global_table("prices", key=str, value=int)
@@ -47,7 +57,23 @@ def build(name: str, bootstrap: str, **options: Any) -> App:
     windows.sum(lambda order: order.amount, name="spent").to(f"{name}-spent")
     sales = orders.join(prices, lambda order, price: (order.product, order.amount * price), on=lambda o: o.product)
     sales.group_by(lambda sale: sale[0]).sum(lambda sale: sale[1], name="revenue").to(f"{name}-revenue")
+    if regrouped:
+        _regroup(orders.filter(lambda order: order.time == _FIRST_TIME + 100 * order.number), regrouped, name)
     return app
+
+
+def _regroup(punctual: Any, kind: str, name: str) -> None:
+    numbers = punctual.rekey(lambda order: order.product).map(lambda order: order.number)
+    if kind == "join":
+        odd, even = numbers.filter(lambda number: number % 2), numbers.filter(lambda number: not number % 2)
+        results = odd.left_join(even, lambda one, other: 1000 * one + (other or 0), within=0.6, grace=_GRACE)
+    else:
+        results = numbers.group_by_key().window(_WINDOWS[kind]).sum(lambda number: number, name="sold").final()
+    results.to(f"{name}-sold")
+
+
+def outputs(regrouped: str) -> tuple[str, ...]:
+    return (*_OUTPUTS, "sold") if regrouped else _OUTPUTS
 
 
 class Customers:
@@ -79,11 +105,11 @@ class Customers:
         return json.dumps(vars(order)).encode()
 
 
-async def results(cluster: Cluster, name: str) -> dict[tuple[str, bytes], list[int]]:
+async def results(cluster: Cluster, name: str, regrouped: str) -> dict[tuple[str, bytes], list[int]]:
     """The committed values for each output and key, in order."""
     found: dict[tuple[str, bytes], list[int]] = defaultdict(list)
     async with Consumer(cluster, isolation_level="read_committed") as consumer:
-        await consumer.assign({(f"{name}-{output}", 0): 0 for output in OUTPUTS}, stop_at_end=True)
+        await consumer.assign({(f"{name}-{output}", 0): 0 for output in outputs(regrouped)}, stop_at_end=True)
         async for record in consumer:
             found[record.topic.removeprefix(f"{name}-"), record.key].append(int(record.value))
     return found

@@ -15,7 +15,8 @@ from barnabas.streams.task.task import Task
 class Tasks:
     """`partitions` has the number of each input topic's partitions, where it is not 1."""
 
-    def __init__(self, app, partitions=None):
+    def __init__(self, app, partitions=None, *, is_paced=False):
+        self.is_paced = is_paced
         self.app, self.topology, self.now = app, app.topology(), 0.0
         inputs = dict.fromkeys(self.topology.inputs, 1) | (partitions or {})
         self.counts = defaultdict(lambda: 1, self.topology.partition_counts(inputs))
@@ -92,6 +93,7 @@ class Tasks:
                     committed=self.offsets[plan.name, partition],
                     policies=self.app.policies,
                     max_idle=None,
+                    is_paced=self.is_paced,
                     now=self.now,
                 )
                 self.tasks |= {(topic, partition): task for topic in task.topics}

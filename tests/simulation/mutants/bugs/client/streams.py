@@ -17,8 +17,11 @@ from barnabas.streams.runtime.intake import Intake
 from barnabas.streams.runtime.restorer import Replica
 from barnabas.streams.runtime.roster import Roster
 from barnabas.streams.runtime.stores import Stores
+from barnabas.streams.runtime.upstream import Upstream
 from barnabas.streams.runtime.writer import Writer
 from barnabas.streams.state import Store
+from barnabas.streams.state.timed import FOREVER, TimedStore
+from barnabas.streams.task.pace import Pace
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
 from tests.simulation.streams.run import Scenario, run_seed
 from tests.simulation.streams.script import an_instance_freezes_before_its_offsets, slow_code_meets_a_rebalance
@@ -75,10 +78,12 @@ def _reads_uncommitted(cluster: Any, **settings: Any) -> Consumer:
     return Consumer(cluster, **{**settings, "isolation_level": "read_uncommitted"})
 
 
-def _bug(name: str, kinds: str, seed: int, *patches: Patch) -> Mutant:
-    alone = partial(run_seed, scenario=Scenario(seconds=12.0, kinds=tuple(kinds.split()), rest=1.5))
+def _bug(name: str, kinds: str, seed: int, *patches: Patch, **more: Any) -> Mutant:
+    alone = partial(run_seed, scenario=Scenario(seconds=12.0, kinds=tuple(kinds.split()), rest=1.5, **more))
     return Mutant(f"a streams {name}", patches, seed, alone=alone, is_slow=True)
 
+
+_regrouped: Final = partial(_bug, regrouped="tumbling", backlog=10.0)
 
 MUTANTS: Final = (
     _bug("store is written before the commit", "kill", 1, wrapped(Cycle, "_seal", _writes_stores_at_once)),
@@ -107,4 +112,12 @@ MUTANTS: Final = (
         wrapped(logs, "list_offsets", _asks_for_stable_ends),
     ),
     _bug("restore reads aborted records", "lose_disk", 1, Patch(restorer, "Consumer", _reads_uncommitted)),
+    _regrouped("window follows the fastest task before it", "kill", 1, Patch(Upstream, "_behind", nothing)),
+    _regrouped(
+        "window closes before its records are read",
+        "kill",
+        1,
+        Patch(Pace, "is_due", property(lambda pace: pace.clearance is not None)),
+    ),
+    _regrouped("window expires while it is open", "kill", 1, Patch(TimedStore, "_committed_limit", lambda _: FOREVER)),
 )
