@@ -35,6 +35,7 @@ from barnabas.client.wrong_loop import TrioClient
 if TYPE_CHECKING:
     from barnabas.client.consumer.group_membership import GroupProtocol, Membership, RebalanceCallback
     from barnabas.client.groups.assignor import Assignor
+_WAIT_AT_REST: Final = 5.0
 _NO_TOPIC: Final = re.compile("(?!)")
 """Matches nothing. With `topics=[]` a consumer is a member that can commit, while `subscribe([])` leaves the group."""
 
@@ -183,6 +184,10 @@ class Consumer(
         )
         if topics is not None:
             self.subscribe(topics or _NO_TOPIC)
+
+    def _rest_when_idle(self) -> None:
+        """Fetch seldom while no records come. A broker still answers at once when one does."""
+        self._fetch_task.wait_at_rest_ms = int(1000 * min(_WAIT_AT_REST, self.cluster.request_timeout / 4))
 
     def _make_membership(self, **settings: Any) -> Membership:
         from barnabas.client.consumer.group_membership import (  # noqa: PLC0415 - saves 20 ms at start

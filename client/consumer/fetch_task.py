@@ -16,7 +16,7 @@ from barnabas.client.consumer.fetcher import Fetching, OffsetReset, Place, Posit
 from barnabas.client.consumer.leader_epochs import LastRead, ask_where_epochs_end
 from barnabas.client.errors import ClientError
 from barnabas.client.metadata import Node, nodes_of
-from barnabas.client.network.connection import ConnectionLost
+from barnabas.client.network.connection import ClientConnection, ConnectionLost
 from barnabas.client.offsets import ListedOffset, OffsetSpec, ask_for_offsets
 from barnabas.client.positions import UNKNOWN, EpochEnd
 from barnabas.protocol.errors import ErrorCode
@@ -26,6 +26,7 @@ from barnabas.protocol.types import ZERO_UUID
 _log: Final = logging.getLogger("barnabas.client")
 _OFFSETS_PATIENCE: Final = 5.0
 """After this many seconds a hanging leader no longer delays the partitions of others."""
+_EMPTY_BEFORE_REST: Final = 10
 
 
 class FetchConfig(msgspec.Struct, frozen=True):
@@ -53,6 +54,11 @@ class FetchTask:
         # connection everything else would wait for that, including a producer's acknowledgements.
         self._purpose: Final = cluster.own_purpose("fetch")
         self._work = trio.Event()
+        self.wait_at_rest_ms = 0
+        """If set, a broker that has had no news for some time may keep a fetch for this long."""
+        self._empty: Final[dict[int, tuple[list[Position], int]]] = {}
+        """By node: the partitions of its last fetch, and how often in a row they had no records."""
+        self._resting: Final[dict[int, ClientConnection]] = {}
 
     def wake(self) -> None:
         """There may be something to fetch."""
@@ -66,6 +72,10 @@ class FetchTask:
             work = self._fetching.drain(self._cluster.view, now)
             for node, positions in work.fetches.items():
                 nursery.start_soon(self._fetch, node, positions)
+            for node_id in sorted(work.awaited):
+                self._empty.pop(node_id, None)
+                if (connection := self._resting.pop(node_id, None)) is not None:
+                    connection.close("another partition is wanted")  # nothing else ends a fetch early
             if work.leaderless:
                 nursery.start_soon(self._find_leaders, work.leaderless)
             if work.resets:
@@ -104,7 +114,7 @@ class FetchTask:
         self._progress()
 
     async def _ask(
-        self, node: Node, session: FetchSession, positions: Iterable[Position]
+        self, node: Node, session: FetchSession, positions: list[Position]
     ) -> tuple[dict[Place, FetchResponse.PartitionData], FetchResponse]:
         """The broker's answer for each partition. Asks again if only the session was refused."""
         wanted = self._wanted(positions)
@@ -114,7 +124,7 @@ class FetchTask:
 
         async def ask() -> tuple[FetchPlan, FetchResponse]:
             plan = session.plan(wanted, by_id=by_id)
-            response = await self._cluster.request(connection, self._request(plan), FetchResponse, version)
+            response = await self._send(node, connection, self._request(plan), version, positions)
             if response.error_code:
                 session.refused(response.error_code)
             else:
@@ -125,6 +135,26 @@ class FetchTask:
         if response.error_code in SESSION_ERRORS:
             plan, response = await ask()
         return _answers(plan, wanted, response), response
+
+    async def _send(
+        self,
+        node: Node,
+        connection: ClientConnection,
+        request: FetchRequest,
+        version: int | None,
+        positions: list[Position],
+    ) -> FetchResponse:
+        last, count = self._empty.pop(node.id, (None, 0))
+        count = count if last == positions else 0
+        if count >= _EMPTY_BEFORE_REST:
+            request.max_wait_ms, self._resting[node.id] = self.wait_at_rest_ms, connection
+        try:
+            response = await self._cluster.request(connection, request, FetchResponse, version)
+        finally:
+            self._resting.pop(node.id, None)
+        if self.wait_at_rest_ms and not any(p.records for topic in response.responses for p in topic.partitions):
+            self._empty[node.id] = positions, count + 1
+        return response
 
     def _wanted(self, positions: Iterable[Position]) -> dict[PartitionKey, Wanted]:
         view = self._cluster.view

@@ -70,6 +70,8 @@ class Work(msgspec.Struct):
     """The things to do now, all at the same time."""
 
     fetches: dict[Node, list[Position]] = msgspec.field(default_factory=dict)
+    awaited: set[int] = msgspec.field(default_factory=set)
+    """The nodes for whose open fetch another partition waits."""
     leaderless: list[Position] = msgspec.field(default_factory=list)
     """Ask for metadata, and then call `leaders_found`."""
     resets: list[Position] = msgspec.field(default_factory=list)
@@ -258,6 +260,8 @@ class Fetching:
                     self._begin(position, work.checks.setdefault(source, []))
             elif source.id not in self._busy_nodes:
                 self._begin(position, work.fetches.setdefault(source, []))
+            else:
+                work.awaited.add(source.id)
         self._busy_nodes.update(node.id for node in work.fetches)
         work.troubles = self._troubles(now)
         return work

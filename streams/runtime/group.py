@@ -56,6 +56,8 @@ class Group(Assignor):
         """Whether another instance may have a task that still runs here. No commit until `dropped_all`."""
         self.answered = trio.Event()
         """Set with the next answer."""
+        self.stirred = trio.Event()
+        """Set when tasks may next start or stop."""
         self._owned: frozenset[Place] = frozenset()
         self._released: trio.Event | None = None
         self._is_closing = False
@@ -77,6 +79,7 @@ class Group(Assignor):
             client_rack=settings.client_rack,
             tracing=False,
         )
+        self.consumer._rest_when_idle()
 
     @property
     def share(self) -> Share:
@@ -102,10 +105,12 @@ class Group(Assignor):
     def dropped_all(self) -> None:
         """No task runs, and none is being prepared."""
         self.has_lost_tasks, self.has_news = False, True
+        self._stir()
 
     def close(self) -> None:
         """No task will run again."""
         self._is_closing = True
+        self._stir()
 
     # The assignor
 
@@ -169,6 +174,11 @@ class Group(Assignor):
     def _changed(self) -> None:
         self.has_news = True
         self._wakeup.set()
+        self._stir()
+
+    def _stir(self) -> None:
+        self.stirred.set()
+        self.stirred = trio.Event()
 
 
 def _names(tasks: Sequence[TaskId]) -> str:

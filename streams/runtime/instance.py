@@ -293,6 +293,8 @@ class Instance:
 
     async def _state_leaves(self, state: InstanceState) -> None:
         while True:
+            if self.session is not None and self._current_state() == state == "running":
+                await self.session.context.group.stirred.wait()
             await trio.sleep(_LOOK_AT_STATE)
             if self._current_state() != state:
                 return

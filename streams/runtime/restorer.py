@@ -90,6 +90,7 @@ class Restorer(Waiter):
             client_rack=settings.client_rack,
             tracing=False,
         )
+        self._consumer._rest_when_idle()
         self._replicas: Final[dict[Place, Replica]] = {}
         self._changed: Final = Wakeup()
 

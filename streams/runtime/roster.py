@@ -80,6 +80,8 @@ class Roster:
             task_status.started()
             group, asked_after = self._context.group, None
             while True:
+                if not group.share.warmup:
+                    await group.answered.wait()
                 await trio.sleep(_LOOK_AT_WARMUPS)
                 warmups = group.share.warmup
                 if warmups and group.answer is not asked_after and all(map(self._is_warm, warmups)):

@@ -1,10 +1,13 @@
 """What the manual promises about takeovers, slow code and restores, in simulated time."""
 
+from unittest import mock
+
 import pytest
 import trio
 
 from barnabas.client import NewTopic, Producer
-from barnabas.streams import App
+from barnabas.client.consumer.fetch_task import FetchTask
+from barnabas.streams import App, tumbling
 from tests.simulation.scripted.script import until
 from tests.simulation.streams.hosts import Disk
 from tests.simulation.streams.script import (
@@ -186,3 +189,52 @@ async def test_the_status_says_when_a_commit_waits_for_an_async_function(shop):
     await trio.sleep(4.5)
     assert host.process.instance.status().waits_for == "the application's async functions"
     await shop.results(1)
+
+
+@story
+async def test_an_idle_instance_fetches_seldom_and_still_takes_over_at_once(shop):
+    one, other = shop.start(), shop.start()
+    await until(lambda: running(one) == running(other) == 1, 10, "the tasks are not shared")
+    await trio.sleep(5)
+    with mock.patch.object(FetchTask, "_send", autospec=True, side_effect=FetchTask._send) as sent:
+        await trio.sleep(20)
+        assert sent.call_count <= 10
+        sent.reset_mock()
+        client = one.process.instance.session.context.cluster
+        await until(lambda: any(call.args[0]._cluster is client for call in sent.mock_calls), 6, "it does not fetch")
+    partition, other.downtime = tasks(other)[0].partition, 1000
+    other.process.instance.stop()
+    with trio.fail_after(3):
+        await until(lambda: running(one) == 2, 3, "the task does not move")
+        await shop.send(partition)
+        await shop.counted(1)
+
+
+@story
+async def test_windows_wait_for_a_task_that_is_behind_but_not_for_an_idle_one(shop):
+    def regrouping(bootstrap):
+        app = App("shop", bootstrap, on_late="stop")
+        moved = app.stream("in", value=str).repartition(partitions=1)
+        moved.group_by_key().window(tumbling(1)).count().final().to("out")
+        return app
+
+    async def send(host, timestamp):
+        [partition] = [task.partition for task in tasks(host) if task.sub_topology == "in"]
+        await shop.producer.send_columns("in", KEYS, keys=KEYS, partition=partition, timestamps=[timestamp] * len(KEYS))
+        return partition
+
+    hosts = shop.start(regrouping), shop.start(regrouping)
+    await until(lambda: sorted(map(running, hosts)) == [1, 2], 10, "the tasks are not shared")
+    slow, fast = sorted(hosts, key=running)
+    slow.process.instance.pause()
+    await send(fast, 1000)
+    expected = f"the task of in-{await send(slow, 1000)}, to close windows"
+    await send(fast, 900_000)
+    await until(lambda: expected in [task.waits_for for task in tasks(fast)], 10, "it does not say so")
+    slow.process.instance.resume()
+    assert await shop.results(1) == {b"2": len(KEYS)}
+    slow.process.instance.pause()
+    await trio.sleep(10)
+    await send(fast, 901_000)
+    with trio.fail_after(1):
+        assert await shop.results(2) == {b"2": len(KEYS), b"1": len(KEYS)}
