@@ -6,7 +6,7 @@ from barnabas.client.config_kinds import TOPIC
 from barnabas.client.errors import BrokerError
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.connect.declared import Workers
-from barnabas.operations.declared import observing, topics
+from barnabas.operations.declared import observing, topics, users
 from barnabas.operations.declared.connector_plans import DIGEST
 from barnabas.operations.declared.declaration import MASK
 from barnabas.operations.declared.platform import Platform
@@ -32,6 +32,7 @@ class Model(MemoryConnections):
         self.platform.connect.ask = self._ask_worker
         monkeypatch.setattr(observing, "can_log_in", self._can_log_in)
         monkeypatch.setattr(topics, "list_links", self._links)
+        monkeypatch.setattr(users, "for_each", _in_turn)
 
     async def contents(self):
         registry, schemas = self.platform.registry, {}
@@ -159,6 +160,11 @@ class Model(MemoryConnections):
     async def delete_acls(self, wanted):
         for acl in list(filter(wanted.finds, self.acls)):
             self._write(self.acls, acl, None)
+
+
+async def _in_turn(names, ask):
+    """Trio starts tasks in a random order, in which a limit would not always hit the same write."""
+    return {name: await ask(name) for name in names}
 
 
 def _nested(table):
