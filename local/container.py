@@ -31,6 +31,7 @@ DEFAULT: Final = Path("/etc/kafka/docker/server.properties")
 _CLUSTER_ID: Final = "5L6g3nShT-eMCtK--X86sw"
 """The Apache Kafka image's default, for containers that are not given a cluster id."""
 _HTTP: Final = "0.0.0.0:9292"
+_OF_SERVICES: Final = tuple(f"BARNABAS_{role}_HTTP_LISTENER" for role in ("REGISTRY", "CONNECT", "SQL", "CONSOLE"))
 _OWN_CONTROLLER: Final = "localhost:29093"
 _HOST: Final = re.compile(r"(?<=://)[^,]*(?=:)")
 _READY: Final = Request("GET", "/health/ready")
@@ -133,10 +134,17 @@ def _tell_test_libraries(settings: Settings) -> None:
         sys.stdout.flush()
 
 
+def health_address(environment: Mapping[str, str]) -> str | None:
+    """Where this container answers health checks, if it does. Raises SettingsError."""
+    if moved := [environment[name] for name in _OF_SERVICES if name in environment]:
+        return http_address(Settings.of({"http.listener": moved[0]}))
+    settings = Settings.load(settings_file(environment), environment=environment, with_kafka_variables=True)
+    return http_address(settings) if settings.is_set("http.listener") else _HTTP
+
+
 def _health() -> int:
-    """Ask the node in this container whether it is ready, and print its answer. Returns the exit code."""
-    settings = Settings.load(settings_file(os.environ), environment=os.environ, with_kafka_variables=True)
-    address = http_address(settings) if settings.is_set("http.listener") else _HTTP
+    """Ask the node or service in this container whether it is ready, and print its answer. Returns the exit code."""
+    address = health_address(os.environ)
     if address is None:
         print("http.listener is none, so the node's health cannot be checked")
         return 0

@@ -74,25 +74,25 @@ services:
     volumes: ["users:/etc/kafka/secrets"]
   registry:
     <<: *service
-    command: >-
-      barnabas registry --config /etc/kafka/services/registry.properties
-      --override kafkastore.bootstrap.servers=node-1:19092,node-2:19092,node-3:19092
+    command: barnabas registry --config /etc/kafka/services/registry.properties
+    environment:
+      BARNABAS_REGISTRY_BOOTSTRAP_SERVERS: &brokers node-1:19092,node-2:19092,node-3:19092
     ports: ["127.0.0.1:8081:8081"]
   connect:
     <<: *service
-    command: >-
-      barnabas connect worker --config /etc/kafka/services/connect.properties
-      --override bootstrap.servers=node-1:19092,node-2:19092,node-3:19092
+    command: barnabas connect worker --config /etc/kafka/services/connect.properties
+    environment:
+      BARNABAS_CONNECT_BOOTSTRAP_SERVERS: *brokers
     ports: ["127.0.0.1:8083:8083"]
   sql:
     <<: *service
-    command: >-
-      barnabas sql server --config /etc/kafka/services/sql.properties
-      --override bootstrap.servers=node-1:19092,node-2:19092,node-3:19092
-      --override ksql.schema.registry.url=http://registry:8081
-      --override ksql.schema.registry.basic.auth.user.info=services:$${file:/etc/kafka/secrets/users:services}
-      --override ksql.connect.url=http://connect:8083
-      --override ksql.connect.basic.auth.user.info=services:$${file:/etc/kafka/secrets/users:services}
+    command: barnabas sql server --config /etc/kafka/services/sql.properties
+    environment:
+      BARNABAS_SQL_BOOTSTRAP_SERVERS: *brokers
+      BARNABAS_SQL_KSQL_SCHEMA_REGISTRY_URL: http://registry:8081
+      BARNABAS_SQL_KSQL_SCHEMA_REGISTRY_BASIC_AUTH_USER_INFO: services:$${file:/etc/kafka/secrets/users:services}
+      BARNABAS_SQL_KSQL_CONNECT_URL: http://connect:8083
+      BARNABAS_SQL_KSQL_CONNECT_BASIC_AUTH_USER_INFO: services:$${file:/etc/kafka/secrets/users:services}
     ports: ["127.0.0.1:8088:8088"]
     volumes: ["users:/etc/kafka/secrets:ro", "sql:/var/lib/kafka/data"]
     depends_on:
@@ -100,13 +100,13 @@ services:
       registry: {condition: service_healthy}
   console:
     <<: *service
-    command: >-
-      barnabas console --config /etc/kafka/services/console.properties
-      --override kafka.bootstrap.servers=node-1:19092,node-2:19092,node-3:19092
-      --override schema.registry.url=http://registry:8081
-      --override basic.auth.credentials.source=SASL_INHERIT
-      --override connect.url=http://connect:8083
-      --override sql.url=http://sql:8088
+    command: barnabas console --config /etc/kafka/services/console.properties
+    environment:
+      BARNABAS_CONSOLE_BOOTSTRAP_SERVERS: *brokers
+      BARNABAS_CONSOLE_SCHEMA_REGISTRY_URL: http://registry:8081
+      BARNABAS_CONSOLE_BASIC_AUTH_CREDENTIALS_SOURCE: SASL_INHERIT
+      BARNABAS_CONSOLE_CONNECT_URL: http://connect:8083
+      BARNABAS_CONSOLE_SQL_URL: http://sql:8088
     ports: ["127.0.0.1:8080:8080"]
 
 volumes:

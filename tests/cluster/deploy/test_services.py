@@ -110,6 +110,15 @@ def test_the_chart(tmp_path: Path, ending: ExitStack) -> None:
         site.stop(name)
 
 
+def test_the_charts_registry_keeps_no_schema_on_too_few_brokers(tmp_path: Path, ending: ExitStack) -> None:
+    """In a new release, it may start when only the first of three brokers is there."""
+    files = of_kind(render(*WITH_SERVICES), "ConfigMap")["kafka-barnabas-registry"]["data"]
+    site = Site(tmp_path, ending, 9092, ["kafka-barnabas"], ["registry"], replicas=3)
+    mounts = [(site.folder({**files, "users": "admin: first"}), "/etc/kafka/secrets", "ro")]
+    site.start("registry", ["barnabas", "registry", "--config", "/etc/kafka/secrets/registry.properties"], {}, mounts)
+    site.logs["registry"].wait_for("INVALID_REPLICATION_FACTOR")
+
+
 def start_unit(site: Site, name: str, variables: dict[str, str], folders: dict[str, Path]) -> None:
     """As with ProtectSystem=strict, it can write only to its state directory and its /tmp."""
     kind, at, instance = name.partition("@")

@@ -25,7 +25,13 @@ class Site:
     """The node listens on `port`, and stands for all `brokers`. Each of the `services` gets an address."""
 
     def __init__(
-        self, directory: Path, ending: ExitStack, port: int, brokers: Sequence[str] = (), services: Sequence[str] = ()
+        self,
+        directory: Path,
+        ending: ExitStack,
+        port: int,
+        brokers: Sequence[str] = (),
+        services: Sequence[str] = (),
+        replicas: int = 1,
     ) -> None:
         self._directory, self._ending = directory, ending
         self.addresses = {name: f"192.0.2.{number}" for number, name in enumerate(services, 2)}
@@ -39,6 +45,7 @@ class Site:
         variables = {
             "BARNABAS_LISTENERS": f"PLAINTEXT://:{port},CONTROLLER://localhost:9093",
             "BARNABAS_ADVERTISED_LISTENERS": f"PLAINTEXT://node:{port}",
+            "BARNABAS_DEFAULT_REPLICATION_FACTOR": str(replicas),
             "BARNABAS_GROUP_INITIAL_REBALANCE_DELAY_MS": "0",
             "BARNABAS_OFFSETS_TOPIC_NUM_PARTITIONS": "1",
             "BARNABAS_TRANSACTION_STATE_LOG_NUM_PARTITIONS": "1",

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from barnabas.cli.kafka_tools.command import PROGRAMS
-from barnabas.local.container import defaults, settings_file
+from barnabas.local.container import defaults, health_address, settings_file
 from barnabas.server.settings.roles import parts_of
 from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.node_checks import check_node
@@ -87,3 +87,8 @@ def test_a_controller_is_where_its_voters_say() -> None:
     told = filled_in(**both, KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://two:9092")
     assert told["advertised.listeners"] == "PLAINTEXT://two:9092,CONTROLLER://two:9093"
     assert "advertised.listeners" not in filled_in(**both | {"KAFKA_NODE_ID": "3"})
+
+
+@pytest.mark.parametrize("prefix", ["KAFKA", "BARNABAS", "BARNABAS_SQL", "BARNABAS_REGISTRY"])
+def test_the_health_check_follows_the_listener(prefix: str) -> None:
+    assert health_address({"KAFKA_NODE_ID": "1", f"{prefix}_HTTP_LISTENER": "0.0.0.0:9293"}) == "0.0.0.0:9293"
