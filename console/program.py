@@ -13,10 +13,7 @@ from barnabas.console.properties import VOCABULARY, read_settings
 from barnabas.console.settings import ClusterSettings, ConsoleSettings
 from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.service.program import Service, run_service
-from barnabas.server.service.sources import (
-    process_settings,
-    refuse_two_spellings,
-)
+from barnabas.server.service.sources import process_settings, refuse_two_spellings
 from barnabas.server.tls import TlsListener
 
 

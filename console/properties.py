@@ -14,12 +14,8 @@ from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.security import security_of
 from barnabas.connect.client import ConnectClient
 from barnabas.console.settings import ClusterSettings, ConsoleSettings, name_for
-from barnabas.registry.rest.login import User, read_users
-from barnabas.server.service.sources import (
-    OF_LISTENER,
-    OF_PROCESS,
-    Vocabulary,
-)
+from barnabas.registry.rest.login import users_of_setting
+from barnabas.server.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary
 from barnabas.server.settings.settings import SettingsError, unknown_setting
 from barnabas.sql.client import SqlClient
 from barnabas.web import settings as web
@@ -79,7 +75,7 @@ def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] 
         clusters = [_checked(each, login=login) for each in _clusters(given, clusters, reader.text(NAME))]
     except (ValueError, ConfigurationError) as error:
         reader.mistakes.append(str(error))
-    users = _users(reader)
+    users = users_of_setting(reader.text(USERS), reader.mistakes)
     settings = ConsoleSettings(
         tuple(replace(each, users=users) for each in clusters),
         listener,
@@ -98,15 +94,6 @@ def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] 
     if reader.mistakes:
         raise SettingsError(reader.mistakes)
     return settings
-
-
-def _users(reader: web.Reader) -> Mapping[str, User]:
-    path = reader.text(USERS)
-    try:
-        return read_users(path) if path else {}
-    except (OSError, ValueError) as error:
-        reader.mistakes.append(f"{USERS}: {path}: {error.strerror if isinstance(error, OSError) else error}")
-        return {}
 
 
 def _clusters(given: Mapping[str, str], named: Sequence[ClusterSettings], name: str) -> Sequence[ClusterSettings]:

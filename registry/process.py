@@ -83,7 +83,9 @@ async def run_registry(
     workers = Workers(settings.threads)
     reader = LogReader(cluster, settings.topic, State(settings.level))
     writer = LogWriter(cluster, reader, settings.group, settings.timeout, workers=workers)
-    api = Api(SchemaLog(reader, writer), library, cluster.view.cluster_id or "", lambda: barnabas.__version__, workers)
+    api = Api(
+        SchemaLog(reader, writer), library, lambda: cluster.view.cluster_id or "", lambda: barnabas.__version__, workers
+    )
     most_bytes = settings.max_characters * _CHARACTER_BYTES
     limits = HttpLimits(max_connections=settings.max_connections)
     answer = _guarded(partial(handler, api, most_bytes, kept=KeptAnswers(reader.state)), settings)

@@ -29,10 +29,7 @@ from barnabas.registry.settings import (
 from barnabas.server.failure import NodeFailure
 from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.service.program import Service, run_service
-from barnabas.server.service.sources import (
-    process_settings,
-    refuse_two_spellings,
-)
+from barnabas.server.service.sources import process_settings, refuse_two_spellings
 from barnabas.server.settings.settings import SettingsError
 from barnabas.server.tls import TlsListener
 

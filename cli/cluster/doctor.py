@@ -2,19 +2,27 @@
 
 from __future__ import annotations
 
+import os
 import sys
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
 from typing import Annotated, Any
 
 import typer
 
 from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.connection.access import Access
-from barnabas.cli.connection.session import with_admin
+from barnabas.cli.connection.local_services import local_service
+from barnabas.cli.connection.session import in_trio, with_admin
 from barnabas.cli.failures import EXIT_FAILED
+from barnabas.cli.schema.session import known_registry
 from barnabas.cli.terminal.output import show_json
 from barnabas.cli.terminal.wrapping import say
-from barnabas.operations.doctor.diagnosis import Diagnosis, diagnose
+from barnabas.client.network.http_endpoint import HttpEndpoint
+from barnabas.operations.doctor.diagnosis import Diagnosis, diagnose, worst_first
 from barnabas.operations.doctor.finding import Severity
+from barnabas.operations.doctor.services import ServiceReport, check_services
 from barnabas.operations.wording import counted
 
 app = noun()
@@ -26,26 +34,68 @@ def doctor(
         float,
         typer.Option(min=0, metavar="SECONDS", help="Time between two checks, to detect growing lag. 0: check once."),
     ] = 10.0,
+    registries: Annotated[
+        str | None,
+        typer.Option("--registry", metavar="URL,...", help="Schema registries to check. Or BARNABAS_REGISTRY_URL."),
+    ] = None,
+    connect: Annotated[
+        str | None, typer.Option(metavar="URL,...", help="Connect workers to check. Or BARNABAS_CONNECT_URL.")
+    ] = None,
+    sql: Annotated[
+        str | None, typer.Option(metavar="URL,...", help="SQL servers to check. Or BARNABAS_SQL_URL.")
+    ] = None,
+    console: Annotated[
+        str | None, typer.Option(metavar="URL,...", help="Consoles to check. Or BARNABAS_CONSOLE_URL.")
+    ] = None,
+    authority: Annotated[
+        Path | None, typer.Option("--ca-file", metavar="FILE", help="The authority that signed their certificates.")
+    ] = None,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
     """Check a cluster: what does not work, what the next failure would break, and what to do about it.
 
-    Exits with 1 if there are errors or warnings.
+    It finds the services of `barnabas dev` by itself. Exits with 1 if there are errors or warnings.
     """
+    services = list(
+        _services({"registry": registries, "connect": connect, "sql": sql, "console": console}, authority, access)
+    )
     if between and sys.stderr.isatty():
         say(f"checking twice, {between:g} seconds apart", err=True)
     diagnosis = with_admin(access, lambda admin: diagnose(admin, between=between))
+    reports = in_trio(check_services, services, access.timeout)
+    # Several workers of one group report the same connectors.
+    more = dict.fromkeys(finding for report in reports for finding in report.findings)
+    diagnosis = replace(diagnosis, findings=worst_first([*diagnosis.findings, *more]))
     if as_json:
-        show_json(_json(diagnosis))
+        states = [{"role": each.role, "url": each.url, "state": each.state} for each in reports]
+        show_json(_json(diagnosis) | ({"services": states} if states else {}))
     else:
-        _show(diagnosis)
+        _show(diagnosis, reports)
     if not diagnosis.is_healthy:
         raise typer.Exit(EXIT_FAILED)
 
 
-def _show(diagnosis: Diagnosis) -> None:
+def _services(
+    asked: Mapping[str, str | None], authority: Path | None, access: Access
+) -> Iterator[tuple[str, HttpEndpoint]]:
+    """No address is guessed, because a cluster need not have any service."""
+    for role, option in asked.items():
+        urls, login = option or os.environ.get(f"BARNABAS_{role.upper()}_URL") or None, None
+        tls: Any = {}
+        if role == "registry":
+            tls = known_registry(urls, access) or {}
+            urls, login = tls.pop("url", None), tls.pop("basic_auth_user_info", None)
+        elif (local := local_service(f"{role}.url", access)) is not None and urls in (None, local.url):
+            urls, login, tls = local.url, local.login, local.tls
+        if authority is not None:
+            tls = {**tls, "ssl_cafile": str(authority)}
+        for url in urls.split(",") if urls else ():
+            yield role, HttpEndpoint(url.strip(), login, tls, f"an address for --{role} looks like http://HOST:PORT")
+
+
+def _show(diagnosis: Diagnosis, reports: Sequence[ServiceReport]) -> None:
     found = diagnosis.causes
     for cause in found:
         finding = cause.finding
@@ -54,6 +104,8 @@ def _show(diagnosis: Diagnosis) -> None:
         say(f"        do:  {finding.advice}", hang=13)
         for consequence in cause.summary():
             say(f"        so:  {consequence}", hang=13)
+    for report in reports:
+        say(f"{report.role} at {report.url}: {report.state}")
     checked = diagnosis.checked
     numbers = ", ".join(counted(checked[f"{noun}s"], noun) for noun in ("broker", "topic", "partition", "group"))
     kinds = ", ".join(counted(sum(cause.severity is each for cause in found), each.value) for each in Severity)

@@ -1,11 +1,12 @@
 """Finds the schema registry for a command, and runs requests against it.
 
-The first of these that exists gives the address: `--registry`, `schema.registry.url` in the client's properties file,
-the development cluster in this directory, `http://127.0.0.1:8081`.
+The first of these that exists gives the address: `--registry`, BARNABAS_REGISTRY_URL, `schema.registry.url` in the
+client's properties file, the development cluster in this directory, `http://127.0.0.1:8081`.
 """
 
 from __future__ import annotations
 
+import os
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
 from typing import Any, Final, TypeVar
@@ -24,6 +25,7 @@ from barnabas.client.schemas.rest import SchemaRegistry
 
 T = TypeVar("T")
 _URL: Final = "schema.registry.url"
+_VARIABLE: Final = "BARNABAS_REGISTRY_URL"
 _USER: Final = "basic.auth.user.info"
 _SOURCE: Final = "basic.auth.credentials.source"
 _SILENCE_SECONDS: Final = 1.0
@@ -58,7 +60,7 @@ async def _tell(registry: SchemaRegistry, access: Access) -> None:
 
 def registry_settings(url: str | None, access: Access) -> dict[str, Any]:
     """The arguments for `SchemaRegistry`."""
-    given = access.registry
+    given, url = access.registry, url or os.environ.get(_VARIABLE) or None
     if url is None and _URL not in given:
         given = {**given, **_development_cluster(access)}
     url = url or given.get(_URL) or DEFAULT_URL
@@ -73,6 +75,7 @@ def registry_settings(url: str | None, access: Access) -> dict[str, Any]:
 
 def known_registry(url: str | None, access: Access) -> dict[str, Any] | None:
     """The same without a guess. The registry of `barnabas dev` belongs only to its own cluster."""
+    url = url or os.environ.get(_VARIABLE) or None
     if url is None and _URL not in access.registry and local_service(_URL, access) is None:
         return None
     return registry_settings(url, access)

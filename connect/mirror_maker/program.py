@@ -24,9 +24,7 @@ from barnabas.server.logging import get_logger
 from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.process import NodeProcess, report, run_process
 from barnabas.server.service.program import watched
-from barnabas.server.service.sources import (
-    as_written,
-)
+from barnabas.server.service.sources import as_written
 from barnabas.server.settings.settings import Settings, SettingsError
 
 log = get_logger("barnabas.connect")

@@ -5,14 +5,12 @@ from __future__ import annotations
 import socket
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 from urllib.parse import urlsplit
 
 from barnabas.net.addresses import host_port_text
+from barnabas.registry.rest.login import User, users_of_setting
 from barnabas.web import settings as web
-
-if TYPE_CHECKING:
-    from barnabas.registry.rest.login import User
 
 USERS: Final = "barnabas.http.users.file"
 ORIGINS: Final = "access.control.allow.origin"
@@ -48,7 +46,7 @@ def read_rest_settings(given: Mapping[str, str], mistakes: list[str]) -> RestSet
     """Adds to `mistakes`."""
     reader = web.Reader({**DEFAULTS, **given})
     listener, host = web.read_web_settings(reader), reader.text("rest.advertised.host.name")
-    users = _users(reader.text(USERS), reader.mistakes)
+    users = users_of_setting(reader.text(USERS), reader.mistakes)
     try:
         listener.check_exposure(has_login=bool(reader.text(USERS)), how_to_log_in=f"set {USERS}")
     except ValueError as error:
@@ -65,17 +63,3 @@ def read_rest_settings(given: Mapping[str, str], mistakes: list[str]) -> RestSet
     )
     mistakes += reader.mistakes
     return settings
-
-
-def _users(path: str, mistakes: list[str]) -> Mapping[str, User]:
-    if not path:
-        return {}
-    from barnabas.registry.rest.login import read_users  # noqa: PLC0415 - only a worker with a login loads it
-
-    try:
-        return read_users(path)
-    except OSError as error:
-        mistakes.append(f"{USERS}: {path}: {error.strerror}")
-    except ValueError as error:
-        mistakes.append(f"{USERS}: {path}: {error}")
-    return {}

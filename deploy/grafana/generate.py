@@ -275,6 +275,70 @@ REGISTRY: Sequence[Panel] = (
     ),
     ("Records that could not be read", "none", {"{{instance}}": f"barnabas_registry_records_skipped_total{_OF}"}),
 )
+
+
+def _each(metric: str, by: str = "instance") -> dict[str, str]:
+    """A line for each value of the labels: the rate of a counter, or the sum of a gauge."""
+    legend = " ".join("{{" + label + "}}" for label in by.split(", "))
+    return {legend: _rate(metric, by) if metric.endswith("_total") else f"sum by ({by}) ({metric}{_OF})"}
+
+
+def _slowest(metric: str) -> dict[str, str]:
+    return {"{{instance}}": _quantile(0.99, metric, "instance")}
+
+
+def _processing(by: str) -> Sequence[Panel]:
+    return (
+        ("Offsets not processed yet", "none", _each("barnabas_streams_input_lag", f"{by}, topic")),
+        ("Records into each step", "ops", _each("barnabas_streams_records_total", f"{by}, step")),
+        ("Bad records", "ops", _each("barnabas_streams_bad_records_total", f"{by}, reason")),
+        ("Offsets not restored yet", "none", _each("barnabas_streams_restore_lag", by)),
+        ("Time of a commit, 99th percentile", "s", _slowest("barnabas_streams_commit_seconds")),
+    )
+
+
+_PROCESS: Sequence[Panel] = (
+    ("Ready (1 is right)", "none", _each("barnabas_service_ready")),
+    ("CPU", "percentunit", _each("process_cpu_seconds_total")),
+    ("Memory", "bytes", _each("process_resident_memory_bytes")),
+)
+_WEB: Sequence[Panel] = (
+    ("Requests by status", "reqps", _each("barnabas_web_requests_total", "status")),
+    ("Time until a response, 99th percentile", "s", _slowest("barnabas_web_request_seconds")),
+    ("Connections", "none", _each("barnabas_web_connections")),
+)
+SERVICES: Mapping[str, Sequence[Panel]] = {
+    "connect": (
+        ("Tasks", "none", _each("barnabas_connect_task_state", "connector, state")),
+        ("Records written", "ops", _each("barnabas_connect_task_records_written_total", "connector")),
+        ("Bad records", "ops", _each("barnabas_connect_task_record_errors_total", "connector")),
+        ("Failures of tasks", "ops", _each("barnabas_connect_task_failures_total", "connector")),
+        ("Waits for other systems", "s", _each("barnabas_connect_task_held_back_seconds", "connector, task")),
+        ("In the group (1 is right)", "none", _each("barnabas_connect_member")),
+        *_WEB,
+    ),
+    "sql": (
+        ("Persistent queries", "none", _each("barnabas_sql_query_state", "state")),
+        ("Restarts of queries", "ops", _each("barnabas_sql_query_restarts_total", "query")),
+        ("Open queries", "none", _each("barnabas_sql_open_queries", "kind")),
+        ("Refused queries", "ops", _each("barnabas_sql_refused_queries_total", "kind")),
+        *_processing("query"),
+        *_WEB,
+    ),
+    "console": (
+        ("Sessions", "none", _each("barnabas_console_sessions")),
+        ("Users", "none", _each("barnabas_console_users")),
+        ("Running jobs", "none", _each("barnabas_console_jobs")),
+        *_WEB,
+    ),
+    "streams": (("Tasks", "none", _each("barnabas_streams_tasks", "instance, role")), *_processing("job")),
+    "operator": (
+        ("Resources, and whether they are ready", "none", _each("barnabas_operator_resources", "kind, ready")),
+        ("Looks at resources", "ops", _each("barnabas_operator_reconciliations_total", "result")),
+        ("Requests to Kubernetes", "reqps", _each("barnabas_operator_api_requests_total", "code")),
+    ),
+}
+
 DASHBOARDS = {
     "cluster": CLUSTER,
     "nodes": NODES,
@@ -284,6 +348,7 @@ DASHBOARDS = {
     "tiers": TIERS,
     "quorum": QUORUM,
     "registry": REGISTRY,
+    **{role: (*_PROCESS, *panels) for role, panels in SERVICES.items()},
 }
 
 
@@ -291,6 +356,8 @@ def dashboard(name: str, panels: Sequence[Panel]) -> dict[str, Any]:
     """The dashboard in Grafana's JSON format."""
     width = 24 // _COLUMNS
     of_each_node = "barnabas_registry_ready" if name == "registry" else "barnabas_metadata_offset"
+    if name in SERVICES:
+        of_each_node = f'barnabas_service_ready{{role="{name}"}}'
     return {
         "uid": f"barnabas-{name}",
         "title": f"Barnabas: {name}",

@@ -159,3 +159,35 @@ groups:
         expr: sum by (connector) (increase(barnabas_connect_task_record_errors_total[10m])) > 0
         labels: {severity: warning}
         annotations: {summary: "The connector {{ $labels.connector }} has given up on {{ $value }} records"}
+      - alert: BarnabasConnectWorkerLeft
+        expr: barnabas_connect_member == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "The Connect worker {{ $labels.instance }} is not in its group, and runs no tasks"}
+      - alert: BarnabasServiceDown
+        expr: barnabas_service_ready == 0 or (max_over_time(barnabas_service_ready[1d]) and on (job, instance) up == 0)
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "The {{ $labels.role }} at {{ $labels.instance }} is down or not ready"}
+      - alert: BarnabasServiceFails
+        expr: sum by (instance) (increase(barnabas_web_requests_total{status=~"5.."}[5m]) or increase(barnabas_registry_requests_total{status=~"5.."}[5m])) > 2
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} keeps answering requests with errors of its own"}
+      - alert: BarnabasRegistrySkipsRecords
+        expr: increase(barnabas_registry_records_skipped_total[10m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "The registry {{ $labels.instance }} cannot read some records of its topic"}
+      - alert: BarnabasSqlQueryFails
+        expr: sum by (query) (barnabas_sql_query_state{state="ERROR"}) > 0 or sum by (query) (increase(barnabas_sql_query_restarts_total[10m])) > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The query {{ $labels.query }} keeps failing"}
+      - alert: BarnabasSqlDegraded
+        expr: barnabas_sql_degraded > 0
+        labels: {severity: critical}
+        annotations: {summary: "The SQL server {{ $labels.instance }} cannot follow its command topic"}
+      - alert: BarnabasStreamsSkipsRecords
+        expr: sum by (instance, query) (increase(barnabas_streams_bad_records_total{reason=~"undecodable|failed"}[10m])) > 0
+        labels: {severity: warning}
+        annotations: {summary: "A query or an application on {{ $labels.instance }} cannot process some records"}

@@ -85,6 +85,10 @@ def judge(seen: Examination) -> list[Finding]:
     if forbidden:
         found.append(_not_allowed(forbidden))
     found += [_not_checked(seen, what) for what in seen.failures if what not in forbidden]
+    return worst_first(found)
+
+
+def worst_first(found: Sequence[Finding]) -> list[Finding]:
     order = list(Severity)
     return sorted(found, key=lambda finding: order.index(finding.severity))
 

@@ -97,16 +97,17 @@ class Api:
         self,
         log: Log,
         library: Library,
-        cluster_id: str = "",
+        cluster_id: Callable[[], str] = str,
         version: Callable[[], str] = str,
         workers: Workers | None = None,
     ) -> None:
-        clusters = {"kafka-cluster": cluster_id, "schema-registry-cluster": ""}
         self._workers: Final = workers or Workers()
         self._log: Final = log
         self._library: Final = library
         self._about: Final[Mapping[str, Callable[[], Json]]] = {
-            "id": lambda: {"scope": {"path": [], "clusters": clusters}},
+            "id": lambda: {
+                "scope": {"path": [], "clusters": {"kafka-cluster": cluster_id(), "schema-registry-cluster": ""}}
+            },
             "version": lambda: {"version": version(), "commitId": ""},
         }
 

@@ -120,3 +120,12 @@ def known_user(header: str, users: Mapping[str, User]) -> str | None:
     # An unknown name takes as long as a known one.
     user = users.get(name) or next(iter(users.values()))
     return name if user.password.matches(password) and name in users and scheme.lower() == "basic" else None
+
+
+def users_of_setting(path: str, mistakes: list[str]) -> Mapping[str, User]:
+    """The users of `barnabas.http.users.file`, and none if it is not set. Adds to `mistakes`."""
+    try:
+        return read_users(path) if path else {}
+    except (OSError, ValueError) as error:
+        mistakes.append(f"barnabas.http.users.file: {path}: {error.strerror if isinstance(error, OSError) else error}")
+        return {}

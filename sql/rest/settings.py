@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from barnabas.registry.rest.login import User, read_users
+from barnabas.registry.rest.login import User, users_of_setting
 from barnabas.web import settings as web
 
 METHOD: Final = "authentication.method"
@@ -81,7 +81,7 @@ def read_rest_settings(given: Mapping[str, str], mistakes: list[str]) -> RestSet
             refuses_in_json=True,
         ),
         has_login and not has_file,
-        _users(reader.text(USERS), reader.mistakes) if has_file else {},
+        users_of_setting(reader.text(USERS), reader.mistakes),
         realm,
         reader.texts(ORIGINS),
         tuple(each.upper() for each in reader.texts("access.control.allow.methods")),
@@ -89,13 +89,3 @@ def read_rest_settings(given: Mapping[str, str], mistakes: list[str]) -> RestSet
     )
     mistakes += reader.mistakes
     return settings
-
-
-def _users(path: str, mistakes: list[str]) -> Mapping[str, User]:
-    try:
-        return read_users(path)
-    except OSError as error:
-        mistakes.append(f"{USERS}: {path}: {error.strerror}")
-    except ValueError as error:
-        mistakes.append(f"{USERS}: {path}: {error}")
-    return {}

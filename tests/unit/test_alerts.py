@@ -16,6 +16,11 @@ GRAFANA = ROOT / "deploy" / "grafana"
 RULES = ROOT / "deploy" / "prometheus" / "alerts.yml"
 MINUTES = 60
 HEALTHY = {
+    'barnabas_service_ready{instance="s",role="sql"}': "1",
+    'up{instance="s"}': "1",
+    'up{instance="another program"}': "0",
+    'barnabas_connect_member{instance="w"}': "1",
+    'barnabas_sql_query_state{query="Q",state="ERROR"}': "0",
     'barnabas_mirror_lag_seconds{instance="b1",link="paused",topic="t"}': "9999",
     'barnabas_mirror_paused{instance="b1",link="paused"}': "1",
     'barnabas_remote_copy_lag_bytes{instance="b1"}': "30",
@@ -57,6 +62,13 @@ def slow(metric: str, labels: str = "") -> dict[str, str]:
 
 
 RAISED = {
+    "BarnabasStreamsSkipsRecords": {'barnabas_streams_bad_records_total{instance="s",reason="failed"}': rising(1)},
+    "BarnabasSqlDegraded": {'barnabas_sql_degraded{instance="s"}': steady("1")},
+    "BarnabasSqlQueryFails": {'barnabas_sql_query_state{query="Q",state="ERROR"}': steady("1")},
+    "BarnabasRegistrySkipsRecords": {'barnabas_registry_records_skipped_total{instance="r"}': rising(1)},
+    "BarnabasServiceFails": {'barnabas_web_requests_total{instance="s",status="500"}': rising(5)},
+    "BarnabasServiceDown": {'barnabas_service_ready{instance="s",role="sql"}': steady("0")},
+    "BarnabasConnectWorkerLeft": {'barnabas_connect_member{instance="w"}': steady("0")},
     "BarnabasConnectTaskFails": {'barnabas_connect_task_state{connector="c",state="failed"}': steady("1")},
     "BarnabasConnectTaskWaits": {'barnabas_connect_task_held_back_seconds{connector="c"}': rising(60)},
     "BarnabasConnectSkipsRecords": {'barnabas_connect_task_record_errors_total{connector="c"}': rising(1)},
@@ -99,6 +111,12 @@ RAISED = {
 }
 """The series that raise each alert, in a cluster that is healthy otherwise."""
 IN_OTHER_WAYS = {
+    "BarnabasServiceDown": {
+        'barnabas_service_ready{instance="s",role="sql"}': "1 stale",
+        'up{instance="s"}': steady("0"),
+    },
+    "BarnabasServiceFails": {'barnabas_registry_requests_total{instance="r",status="500"}': rising(5)},
+    "BarnabasSqlQueryFails": {'barnabas_sql_query_restarts_total{query="Q"}': rising(1)},
     "BarnabasUploadLag": {'barnabas_remote_copy_lag_bytes{instance="b1"}': steady("130")},
     "BarnabasBucketFails": {'barnabas_remote_fetch_errors_total{instance="b1"}': rising(1)},
     "BarnabasGroupLag": {'barnabas_share_group_lag{instance="b1",group="q",topic="t"}': steady("200000")},
@@ -116,7 +134,7 @@ def test_each_alert_is_explained() -> None:
 
 
 def test_real_faults_raise_each_alert() -> None:
-    tests = (ROOT / "tests" / "interop" / "test_alerts_raised.py").read_text(encoding="utf-8")
+    tests = "".join(file.read_text(encoding="utf-8") for file in ROOT.glob("tests/interop/test_alerts_*.py"))
     assert set(re.findall(r'"(Barnabas\w+)"', tests)) == set(names())
 
 
@@ -126,7 +144,8 @@ def test_each_metric_of_rules_and_dashboards_exists() -> None:
         [*re.findall(r"expr: (.*?)\n +(?:for|labels):", RULES.read_text(encoding="utf-8"), re.DOTALL), *queried()]
     )
     used = {re.sub("_(bucket|count)$", "", name) for name in re.findall(r"\bbarnabas_\w+", queries)}
-    assert used <= set(re.findall(r"^\| `(barnabas_\w+)`", page, re.MULTILINE))
+    page += (ROOT / "docs" / "kubernetes" / "index.md").read_text(encoding="utf-8")
+    assert used <= set(re.findall(r"(?:^\||(?<=`),) `(barnabas_\w+)`", page, re.MULTILINE))
 
 
 def queried() -> list[str]:

@@ -9,9 +9,7 @@ import pytest
 
 from barnabas.console import properties
 from barnabas.local.layout import Layout
-from barnabas.server.service.sources import (
-    as_written,
-)
+from barnabas.server.service.sources import as_written
 from barnabas.server.settings.settings import SettingsError
 from barnabas.testing.processes import free_base_port
 from tests.support.cli.command_harness import run_here

@@ -16,6 +16,7 @@ from barnabas.testing.ports import claimed
 from tests.support.deploy.services import COMMANDS, service, url_of
 from tests.support.waiting import SECONDS, eventually
 
+pytestmark = pytest.mark.long
 each_service = pytest.mark.parametrize("role", COMMANDS)
 each_but_the_console = pytest.mark.parametrize("role", [role for role in COMMANDS if role != "console"])
 LOGIN = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="{}" password="{}";'
@@ -60,7 +61,6 @@ def test_each_mistake_has_a_line_with_its_place(role, tmp_path, silent):
     ]
 
 
-@pytest.mark.long
 @each_service
 def test_a_taken_port(role, tmp_path, silent):
     with service(role, tmp_path, {"bootstrap.servers": silent, "listeners": silent}) as process:
@@ -68,7 +68,6 @@ def test_a_taken_port(role, tmp_path, silent):
     assert said(tmp_path, role)[-1] == f"cannot listen on {silent} (listeners): Address already in use"
 
 
-@pytest.mark.long
 @each_but_the_console
 def test_a_wrong_password(role, tmp_path, client):
     with service(role, tmp_path, client, "--override", f"sasl.jaas.config={LOGIN.format('ann', 'guess')}") as process:
@@ -79,7 +78,6 @@ def test_a_wrong_password(role, tmp_path, client):
     assert "guess" not in "".join(lines)
 
 
-@pytest.mark.long
 @each_but_the_console
 def test_without_brokers_it_is_live_and_not_ready(role, tmp_path, silent):
     def is_live():
@@ -107,7 +105,6 @@ def loopback():
     return "[::1]"
 
 
-@pytest.mark.long
 @each_service
 def test_from_start_to_stop(role, tmp_path, client):
     authority, trust, channel = trustme.CA(), ssl.create_default_context(), uuid.uuid4().hex

@@ -9,8 +9,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
+import httpx
+
 from tests.support.cli.dev_harness import COMMAND
 from tests.support.connect.java_worker import distributed_settings
+from tests.support.waiting import SECONDS
 
 COMMANDS: Final = {
     "registry": ["registry"],
@@ -48,3 +51,20 @@ def url_of(process: subprocess.Popen[str]) -> str:
     line = process.stdout.readline()
     assert line.startswith("ready: "), "the service has ended, and its log says why"
     return line.strip().partition(".url=")[2]
+
+
+STRICT: Final = {"ksql.fail.on.deserialization.error": "true", "ksql.query.retry.backoff.initial.ms": "600000"}
+"""With these settings, a query fails at a bad record, and stays so."""
+
+
+def feed_a_bad_record(sql_url: str, topic: str) -> None:
+    """Start a query, and give it a record that it cannot decode."""
+    statements = f"""
+        SET 'auto.offset.reset' = 'earliest';
+        CREATE STREAM {topic} (n INT) WITH (kafka_topic='{topic}', partitions=1, value_format='JSON');
+        CREATE STREAM {topic}_raw (v STRING) WITH (kafka_topic='{topic}', value_format='KAFKA');
+        CREATE STREAM {topic}_copy AS SELECT * FROM {topic};
+        INSERT INTO {topic}_raw VALUES ('oops');
+    """
+    answer = httpx.post(f"{sql_url}/ksql", json={"ksql": statements}, timeout=SECONDS)
+    assert answer.is_success, answer.text

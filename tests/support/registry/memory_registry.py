@@ -62,7 +62,7 @@ class MemoryRegistry:
     def __init__(self, limits: Limits | None = None, workers: Workers | None = None) -> None:
         self.log = MemoryLog()
         self.rights = EVERYTHING
-        self.api = Api(self.log, Library(limits), "cluster", lambda: "1", workers)
+        self.api = Api(self.log, Library(limits), lambda: "cluster", lambda: "1", workers)
 
     async def __call__(self, line: str, body: Any = None) -> Any:
         method, _, target = line.partition(" ")

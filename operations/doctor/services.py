@@ -1,0 +1,213 @@
+"""Checks the services beside a cluster, through the routes that their Java peers have too."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field
+from typing import Final, TypeVar
+
+import msgspec
+import trio
+
+from barnabas.client.network.http_endpoint import HttpEndpoint
+from barnabas.net.http.client import exchange
+from barnabas.net.http.conversation import Request, Response
+from barnabas.net.transport import TlsError
+from barnabas.operations.doctor.finding import Finding, Severity
+from barnabas.operations.wording import counted, listed
+
+T = TypeVar("T")
+_MOST_BYTES: Final = 64 * 1024 * 1024
+_READ_LOG: Final = "check that it reaches the brokers; its log has the reason"
+
+
+@dataclass(slots=True)
+class ServiceReport:
+    """`state` has a few words for people."""
+
+    role: str
+    url: str
+    state: str = ""
+    findings: list[Finding] = field(default_factory=list)
+
+
+class _Trouble(Exception):
+    """Ends the check of a service."""
+
+    def __init__(self, state: str, problem: str, advice: str) -> None:
+        super().__init__(problem)
+        self.state, self.advice = state, advice
+
+
+async def check_services(services: Sequence[tuple[str, HttpEndpoint]], patience: float) -> list[ServiceReport]:
+    """Each service is a role and its address. `patience` is the seconds that one answer may take."""
+    visits = [_Visit(role, endpoint, patience) for role, endpoint in services]
+    async with trio.open_nursery() as nursery:
+        for visit in visits:
+            nursery.start_soon(visit.run)
+    return [visit.report for visit in visits]
+
+
+class _Readiness(msgspec.Struct):
+    missing: list[str] = []
+
+
+class _Visit:
+    def __init__(self, role: str, endpoint: HttpEndpoint, patience: float) -> None:
+        self._endpoint, self._patience, self._role = endpoint, patience, role
+        self.report: Final = ServiceReport(role, endpoint.url)
+        self.name: Final = f"{role} at {endpoint.url}"
+
+    async def run(self) -> None:
+        _, loss, check = _ROLES[self._role]
+        try:
+            if (answer := await self.ask("/health/ready")).status == 503:
+                lacks = self.read(answer, _Readiness, 503).missing or ["its start"]
+                raise _Trouble("unready", f"waits for {_line(listed(lacks))}", _READ_LOG)
+            self.report.state = await check(self)
+        except _Trouble as trouble:
+            self.report.state = trouble.state
+            if trouble.state == "not checked":
+                why = "there may be problems that cannot be seen"
+                self.found(Severity.WARNING, "not-checked", self.name, str(trouble), why, trouble.advice)
+            else:
+                self.found(Severity.ERROR, f"service-{trouble.state}", self.name, str(trouble), loss, trouble.advice)
+
+    def found(self, severity: Severity, check: str, entity: str, problem: str, why: str, advice: str) -> None:
+        self.report.findings.append(Finding(severity, check, entity, problem, why, advice))
+
+    async def ask(self, path: str, body: bytes = b"") -> Response:
+        to, start = self._endpoint, _ROLES[self._role][0]
+        headers = [*to.headers, ("Accept", "application/json"), ("Content-Type", "application/json")]
+        request = Request("POST" if body else "GET", to.path + path, headers, body, _MOST_BYTES)
+        try:
+            with trio.fail_after(self._patience), closing(await to.connect()) as transport:
+                return await exchange(transport, to.authority, request)
+        except TlsError as error:
+            advice = "check its certificate, and name the authority that signed it with --ca-file"
+            raise _Trouble("unreachable", str(error), advice) from None
+        except OSError as error:
+            advice = f"start it with `barnabas {start} --config FILE`, or give its address with --{self._role}"
+            raise _Trouble("unreachable", f"does not answer: {error.strerror or error}", advice) from None
+        except trio.TooSlowError:
+            raise _Trouble("unreachable", f"has not answered within {self._patience:g} s", _READ_LOG) from None
+
+    def read(self, answer: Response, shape: type[T], *also: int) -> T:
+        """`also` has the statuses besides 200 whose body has this shape."""
+        if answer.status in (401, 403):
+            advice = f"put USER:PASSWORD@ before the host in BARNABAS_{self._role.upper()}_URL"
+            raise _Trouble("not checked", "needs a user who may look, and the right password", advice)
+        problem = f"answers {answer.status}: {_line(answer.body[:1000].decode(errors='replace'))}"
+        if answer.status in (200, *also):
+            try:
+                return msgspec.json.decode(answer.body, type=shape)
+            except (ValueError, RecursionError):
+                problem = f"{problem}, which is not this service's answer"
+        if answer.status >= 500:
+            raise _Trouble("unready", problem, _READ_LOG)
+        raise _Trouble("unreachable", problem, f"give the address of its API with --{self._role}")
+
+
+def _line(text: str) -> str:
+    """The line that says most: the last of Python's traceback, and else the first."""
+    lines = text.strip().splitlines() or [""]
+    return "".join(filter(str.isprintable, lines[-1 if lines[0].startswith("Traceback") else 0]))[:300]
+
+
+async def _registry(visit: _Visit) -> str:
+    return f"ready, {counted(len(visit.read(await visit.ask('/subjects'), list[str])), 'subject')}"
+
+
+async def _console(visit: _Visit) -> str:
+    visit.read(await visit.ask("/health/ready"), _Readiness)
+    return "ready"
+
+
+class _Part(msgspec.Struct):
+    state: str
+    id: int | None = None
+    trace: str | None = None
+
+
+class _Status(msgspec.Struct):
+    connector: _Part
+    tasks: list[_Part]
+
+
+class _Connector(msgspec.Struct):
+    status: _Status | None = None
+
+
+async def _connect(visit: _Visit) -> str:
+    if (health := await visit.ask("/health")).status >= 500:
+        visit.read(health, object)
+    connectors = visit.read(await visit.ask("/connectors?expand=status"), dict[str, _Connector])
+    for name, each in sorted(connectors.items()):
+        parts = [each.status.connector, *each.status.tasks] if each.status else []
+        if failed := [part for part in parts if part.state == "FAILED"]:
+            which = listed(["the connector" if part.id is None else f"task {part.id}" for part in failed])
+            word = shlex.quote(name)
+            visit.found(
+                Severity.ERROR,
+                "connector-failed",
+                f"connector {name}",
+                f"{which} failed: {_line(failed[0].trace or 'no reason is known')}",
+                "what has failed moves no records",
+                f"mend the cause that `barnabas connector status {word}` shows; "
+                f"then: barnabas connector restart {word} --only-failed",
+            )
+    return f"ready, {counted(len(connectors), 'connector')}"
+
+
+class _Health(msgspec.Struct, rename="camel"):
+    is_healthy: bool
+    details: dict[str, _Health] = {}
+
+
+class _Query(msgspec.Struct, rename="camel"):
+    id: str
+    status_count: dict[str, int] = {}
+
+
+class _Queries(msgspec.Struct):
+    queries: list[_Query]
+
+
+async def _sql(visit: _Visit) -> str:
+    health = visit.read(await visit.ask("/healthcheck"), _Health, 503)
+    ailing = [name for name, part in health.details.items() if not part.is_healthy]
+    if ailing == ["commandRunner"]:
+        visit.found(
+            Severity.ERROR,
+            "sql-degraded",
+            visit.name,
+            "cannot follow its command topic",
+            "it refuses statements that change anything",
+            "its log names the command; if a newer server wrote it, upgrade this one",
+        )
+    elif not health.is_healthy:
+        raise _Trouble("unready", f"fails its health check: {_line(', '.join(ailing))}", _READ_LOG)
+    answers = visit.read(await visit.ask("/ksql", b'{"ksql": "SHOW QUERIES;"}'), list[_Queries])
+    queries = [query for answer in answers for query in answer.queries]
+    for query in queries:
+        if servers := query.status_count.get("ERROR"):
+            visit.found(
+                Severity.ERROR,
+                "query-failed",
+                f"query {query.id}",
+                f"has failed on {counted(servers, 'server')}",
+                "its results fall behind",
+                f"mend the cause that `barnabas sql -e {shlex.quote(f'EXPLAIN {query.id};')}` shows",
+            )
+    return f"{'degraded' if ailing else 'ready'}, {len(queries)} {'query' if len(queries) == 1 else 'queries'}"
+
+
+_ROLES: Final[Mapping[str, tuple[str, str, Callable[[_Visit], Awaitable[str]]]]] = {
+    "registry": ("registry", "clients cannot register or look up schemas there", _registry),
+    "connect": ("connect worker", "its connectors move records only if another worker takes them over", _connect),
+    "sql": ("sql server", "its queries go on only if another server takes them over", _sql),
+    "console": ("console", "nobody can open its pages", _console),
+}
+"""The command that starts each service, what is lost without it, and its check."""

@@ -1,0 +1,104 @@
+"""`doctor` and the dashboards, against real services."""
+
+import json
+import re
+import socket
+from contextlib import ExitStack
+from pathlib import Path
+
+import httpx
+import pytest
+
+from barnabas.testing import embedded
+from barnabas.testing.ports import claimed
+from tests.support.cli.command_harness import run_here
+from tests.support.deploy.services import COMMANDS, STRICT, feed_a_bad_record, service, url_of
+from tests.support.waiting import SECONDS, eventually
+
+pytestmark = pytest.mark.long
+GRAFANA = Path(__file__).parents[3] / "deploy" / "grafana"
+
+
+@pytest.fixture(scope="module")
+def bootstrap():
+    with embedded() as address:
+        yield address
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    return tmp_path_factory.mktemp("services")
+
+
+@pytest.fixture(scope="module")
+def urls(bootstrap, folder):
+    (folder / "users").write_text("ann: secret\n")
+    (folder / "files").mkdir()
+    own = {
+        "registry": {"barnabas.http.users.file": "users"},
+        "connect": {"barnabas.connect.restart.enable": "false", "barnabas.connect.allowed.paths": folder / "files"},
+        "sql": STRICT,
+        "console": {},
+    }
+    with ExitStack() as stack:
+        started = {
+            role: stack.enter_context(service(role, folder, {"bootstrap.servers": bootstrap, **own[role]}))
+            for role in COMMANDS
+        }
+        yield {role: url_of(process) for role, process in started.items()}
+
+
+def doctor(bootstrap, **urls):
+    options = [f"--{role}={url}" for role, url in urls.items()]
+    return json.loads(run_here("doctor", "--bootstrap", bootstrap, "--between", "0", "--json", *options).stdout)
+
+
+def errors(report):
+    return {each["check"]: each for each in report["findings"] if each["severity"] == "error"}
+
+
+def test_each_service_has_a_line(bootstrap, urls, monkeypatch):
+    for role, url in urls.items():
+        monkeypatch.setenv(f"BARNABAS_{role.upper()}_URL", url.replace("//", "//ann:secret@"))
+    text = run_here("doctor", "--bootstrap", bootstrap, "--between", "0").stdout
+    assert dict(re.findall(r"^(\w+) at (\S+): ready", text, re.M)) == urls
+
+
+def test_a_missing_login_a_wrong_address_and_a_closed_port(bootstrap, urls):
+    with claimed(1, 1) as port:
+        report = doctor(bootstrap, registry=urls["registry"], sql=urls["connect"], console=f"http://127.0.0.1:{port}")
+    assert [each["state"] for each in report["services"]] == ["not checked", "unreachable", "unreachable"]
+    assert "`barnabas console --config FILE`" in errors(report)["service-unreachable"]["advice"]
+    assert not report["healthy"]
+
+
+def test_a_service_that_waits_for_its_brokers(bootstrap, tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as silent, claimed(1, 1) as port:
+        url = f"http://127.0.0.1:{port}"
+        with service(
+            "registry", tmp_path, {"bootstrap.servers": f"127.0.0.1:{silent.getsockname()[1]}", "listeners": url}
+        ):
+            eventually(lambda: "service-unready" in errors(doctor(bootstrap, registry=url)), pause=0.5)
+
+
+def test_a_failed_task_and_a_failed_query(bootstrap, urls, folder):
+    feed_a_bad_record(urls["sql"], "orders")
+    sink = {"connector.class": "FileStreamSink", "topics": "orders", "file": str(folder / "files" / "out")}
+    httpx.put(f"{urls['connect']}/connectors/copy/config", json=sink, timeout=SECONDS).raise_for_status()
+    eventually(lambda: errors(doctor(bootstrap, **urls)).keys() == {"connector-failed", "query-failed"}, pause=0.5)
+    found = errors(doctor(bootstrap, **urls))
+    assert re.match("task 0 failed: .*JSON", found["connector-failed"]["problem"])
+    assert "EXPLAIN CSAS_ORDERS_COPY" in found["query-failed"]["advice"]
+
+
+@pytest.mark.parametrize("role", COMMANDS)
+def test_it_has_the_metrics_of_its_dashboard(role, urls):
+    """Those of streams exist only while a query runs."""
+    used = re.findall(r"\b(?:barnabas(?!_streams)|process)_\w+", (GRAFANA / f"{role}.json").read_text())
+    served = re.findall(r"^# TYPE (\w+)", httpx.get(f"{urls[role]}/metrics", timeout=SECONDS).text, re.M)
+    assert {name.removesuffix("_bucket") for name in used} <= set(served)
+
+
+def test_the_registry_names_its_cluster(bootstrap, urls):
+    about = httpx.get(f"{urls['registry']}/v1/metadata/id", auth=("ann", "secret"), timeout=SECONDS).json()
+    assert about["scope"]["clusters"]["kafka-cluster"] == doctor(bootstrap)["cluster_id"]
