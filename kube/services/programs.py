@@ -56,6 +56,13 @@ def settings_of(spec: Service, site: Site, files: Mapping[str, str]) -> dict[str
     client = {"bootstrap.servers": site.bootstrap, **site.credentials.properties(FOLDER)}
     server = _store("ssl.keystore", SERVER_FILE) if site.credentials.encrypts else {}
     fixed = {"listeners": site.url("0.0.0.0"), **PAGES}
+    # The services take these spellings too, which would replace what the operator writes.
+    plain = {
+        "security.protocol",
+        "ksql.streams.bootstrap.servers",
+        *(name for name in client if not name.startswith("ssl.")),
+    }
+    merged({}, spec.config, dict.fromkeys(plain, ""))
     if isinstance(spec, SchemaRegistry):
         fixed |= {
             f"barnabas.http.{name}.file": f"{FOLDER}/{name}" for name in ("users", "permissions") if name in files

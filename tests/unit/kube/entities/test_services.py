@@ -67,6 +67,7 @@ async def test_services_come_rest_and_go(spec, tmp_path, autojump_clock):
         ({"console": {}}, "ConsoleReady", "logins need a listener"),
         ({"schemaRegistry": {}}, "SchemaRegistryReady", "usersSecret or allowAnonymous"),
         ({"sql": OPEN | {"config": {"listeners": "x"}}}, "SqlReady", "remove listeners"),
+        ({"console": OPEN | {"config": {"security.protocol": "SSL"}}}, "ConsoleReady", "remove security.protocol"),
     ],
 )
 async def test_a_refused_service_gets_no_pods(spec, condition, text, autojump_clock):
