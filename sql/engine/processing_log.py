@@ -36,11 +36,12 @@ _LONGEST_TEXT: Final = 2000
 _LONGEST_RECORD: Final = 256 << 10
 _QUIET: Final = 10.0
 _LAST_WORDS: Final = 2.0
-_DESERIALIZATION, _PROCESSING, _QUERY_FAILURE = 0, 1, 4
+_DESERIALIZATION, _PROCESSING, _PRODUCTION, _QUERY_FAILURE = 0, 1, 2, 4
 _PLACE: Final = "`topic` STRING, `partition` INT, `offset` BIGINT"
 _COLUMNS: Final = f"""logger STRING, level STRING, time BIGINT, message STRUCT<type INT, \
 deserializationError STRUCT<target STRING, errorMessage STRING, recordB64 STRING, cause ARRAY<STRING>, {_PLACE}>, \
 recordProcessingError STRUCT<errorMessage STRING, record STRING, cause ARRAY<STRING>, {_PLACE}>, \
+productionError STRUCT<errorMessage STRING>, \
 kafkaStreamsThreadError STRUCT<threadName STRING, errorMessage STRING, cause ARRAY<STRING>>>"""
 
 
@@ -92,6 +93,14 @@ class ProcessingLog:
             message = {"type": _PROCESSING, "recordProcessingError": details}
         self._add(f"processing.{query_id}.{error.step}", message, error)
 
+    def report_refusal(self, query_id: str, reads: list[str], error: ClientError) -> None:
+        """A query has left out a row that its topic has refused. See `policies` for `reads`."""
+        if self.topic in reads:
+            log.warning("a query has skipped a record", query=query_id, reason=_text(error))
+        else:
+            message = {"type": _PRODUCTION, "productionError": {"errorMessage": _text(error)}}
+            self._add(f"processing.{query_id}", message, error)
+
     def report_failure(self, query_id: str, instance: str, error: Exception) -> None:
         """A persistent query has stopped."""
         details = {"threadName": instance, **_details(error)}
@@ -122,7 +131,7 @@ class ProcessingLog:
             return True
         return not isinstance((await Admin(self._cluster).describe_topics([self.topic]))[self.topic], BrokerError)
 
-    def _add(self, logger: str, message: dict[str, Any], error: RecordError | None) -> None:
+    def _add(self, logger: str, message: dict[str, Any], error: Exception | None) -> None:
         now = self._clock()
         if error is not None and self._settings.is_server and now >= self._quiet_until:
             self._quiet_until = now + _QUIET

@@ -126,6 +126,9 @@ SETTINGS: Final = {
     "ksql.fail.on.deserialization.error": Setting(
         "false", _flag, "Whether a record that cannot be read stops its query.", True
     ),
+    "ksql.fail.on.production.error": Setting(
+        "true", _flag, "Whether a row that the result's topic refuses stops its query.", True
+    ),
     "ksql.query.retry.backoff.initial.ms": Setting("1000", _seconds(1), "The pause before a failed query restarts."),
     "ksql.query.retry.backoff.max.ms": Setting("60000", _seconds(1), "That pause doubles up to this."),
     "ksql.query.persistent.active.limit": Setting("200", _number(0), "The most persistent queries."),

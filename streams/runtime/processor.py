@@ -85,7 +85,7 @@ class Processor(Waiter):
         while not self.is_stopping:
             try:
                 async with (
-                    open_writer(context.cluster, context.group, context.program.settings, self) as writer,
+                    open_writer(context.cluster, context.group, context.program, self) as writer,
                     Background() as calls,
                 ):
                     await self._process(writer, calls)

@@ -2,11 +2,37 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
+from typing import Final
 
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.protocol.errors import ErrorCode
 from barnabas.streams.errors import StreamsError
+from barnabas.streams.task.ready import Output
+
+_OWN_FAULTS: Final = (
+    ErrorCode.MESSAGE_TOO_LARGE,
+    ErrorCode.RECORD_LIST_TOO_LARGE,
+    ErrorCode.INVALID_TIMESTAMP,
+    ErrorCode.INVALID_RECORD,
+)
+
+
+def culprits(failures: Sequence[dict[int, ClientError]]) -> list[dict[int, ClientError]]:
+    """Of each output's errors, those that blame one record. An error that records share may have hit good ones."""
+    hit = Counter(id(error) for errors in failures for error in errors.values())
+
+    def blames(error: ClientError) -> bool:
+        return hit[id(error)] == 1 and isinstance(error, BrokerError) and error.code in _OWN_FAULTS
+
+    return [{row: error for row, error in errors.items() if blames(error)} for errors in failures]
+
+
+def remove(output: Output, rows: Sequence[int]) -> None:
+    """Take these records out."""
+    for row in sorted(rows, reverse=True):
+        del output.keys[row], output.values[row], output.timestamps[row], output.headers[row]
 
 
 def explained(

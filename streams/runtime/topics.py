@@ -46,6 +46,8 @@ class Program(msgspec.Struct, frozen=True):
     settings: Settings
     first_offsets: Callable[[], Awaitable[Mapping[Place, int]]] | None = None
     """Asked when a task finds no committed offset. What it leaves out begins where `auto_offset_reset` says."""
+    on_refused: Callable[[ClientError], None] | None = None
+    """If given, a result that its topic refuses is left out and reported here. Internal topics never lose a record."""
 
 
 class Topics(msgspec.Struct, frozen=True):

@@ -18,8 +18,8 @@ from barnabas.client.producer.transactions import TransactionAborted
 from barnabas.protocol.errors import ErrorCode
 from barnabas.streams.runtime.cycle import Commit
 from barnabas.streams.runtime.group import Group
-from barnabas.streams.runtime.refusals import explained
-from barnabas.streams.runtime.settings import Settings
+from barnabas.streams.runtime.refusals import culprits, explained, remove
+from barnabas.streams.runtime.topics import Program
 from barnabas.streams.runtime.waiting import Waiter, is_passing
 from barnabas.streams.task.ready import Output
 
@@ -44,10 +44,15 @@ class CommitLost(Exception):
     """The work since the last commit may be committed or not. Only the cluster knows."""
 
 
+class _Shortened(Exception):
+    """Refused records have spoilt the transaction. The commit no longer has them."""
+
+
 class Writer:
     """One producer. After CommitLost, open another."""
 
-    def __init__(self, producer: Producer, group: Group, *, is_transactional: bool) -> None:
+    def __init__(self, producer: Producer, group: Group, program: Program, *, is_transactional: bool) -> None:
+        self._program: Final = program
         self._producer: Final = producer
         self._group: Final = group
         self._is_transactional: Final = is_transactional
@@ -74,6 +79,8 @@ class Writer:
                     self._check_owner()
                     member = consumer.group_metadata
                     await self._producer.send_offsets_of(*member, commit.offsets)
+            except _Shortened:
+                self._check_owner()
             except CommitFailed as error:
                 if error.code != ErrorCode.ILLEGAL_GENERATION:
                     raise
@@ -105,9 +112,10 @@ class Writer:
     async def _send_records(self, commit: Commit) -> dict[Place, int]:
         """Returns when all are acknowledged."""
         send = self._producer.send_columns_soon
-        outputs = [(output, await self._send_output(output)) for output in commit.outputs]
+        outputs = [(output, await self._send_output(output)) for output in commit.outputs if output.keys]
         if not self._is_transactional:
             await self._acknowledged(outputs)  # state that is ahead of its results may keep a replay from making them
+            outputs = []
         changes = {
             (topic, partition): await send(topic, values, keys=keys, partition=partition)
             for (topic, partition), (keys, values) in commit.changes.items()
@@ -120,10 +128,26 @@ class Writer:
 
     async def _acknowledged(self, outputs: list[tuple[Output, ColumnsReceipt]]) -> None:
         await self._producer.flush()
-        for output, receipt in outputs:
-            if errors := receipt.errors():
+        failures = [receipt.errors() for _, receipt in outputs]
+        if any(failures):
+            self._leave_out([output for output, _ in outputs], failures)
+        for (output, _), errors in zip(outputs, failures, strict=True):
+            if errors:
                 refusal = explained(output.topic, errors, output.keys, output.values, output.timestamps)
                 raise refusal or errors[min(errors)].again()
+
+    def _leave_out(self, outputs: list[Output], failures: list[dict[int, ClientError]]) -> None:
+        """Report the refused results that the program does without, and take them out of `failures`."""
+        report, is_shortened = self._program.on_refused, False
+        for output, errors, refused in zip(outputs, failures, culprits(failures), strict=True):
+            if report is not None and refused and output.topic not in self._program.topology.repartitions:
+                for row in refused:
+                    report(errors.pop(row))
+                if self._is_transactional:
+                    remove(output, list(refused))
+                    is_shortened = True
+        if is_shortened:
+            raise _Shortened
 
     async def _send_output(self, output: Output) -> ColumnsReceipt:
         return await self._producer.send_columns_soon(
@@ -137,8 +161,9 @@ class Writer:
 
 
 @asynccontextmanager
-async def open_writer(cluster: Cluster, group: Group, settings: Settings, waiter: Waiter) -> AsyncIterator[Writer]:
+async def open_writer(cluster: Cluster, group: Group, program: Program, waiter: Waiter) -> AsyncIterator[Writer]:
     """On entry, any transaction that this instance had open has ended, also one of an earlier process."""
+    settings = program.settings
     is_transactional = settings.guarantee == "exactly_once"
     producer = Producer(
         cluster,
@@ -153,7 +178,7 @@ async def open_writer(cluster: Cluster, group: Group, settings: Settings, waiter
         if is_transactional:
             await waiter.insist("the transaction coordinator", producer.begin_transaction)
             await producer.abort_transaction()
-        yield Writer(producer, group, is_transactional=is_transactional)
+        yield Writer(producer, group, program, is_transactional=is_transactional)
 
 
 def _is_worth_another_try(error: ClientError) -> bool:

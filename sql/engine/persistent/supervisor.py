@@ -159,10 +159,11 @@ class Supervisor:
     async def _new_instance(self, run: Run) -> Instance:
         query, settings = run.query, self._settings
         brokers = len((await self._own.cluster.refresh([])).nodes)
+        properties = Properties(query.launch.properties, settings.properties)
         app = application_of(
             query.launch.application,
             query.plan,
-            Properties(query.launch.properties, settings.properties),
+            properties,
             self._own.registry,
             self._processing_log,
             state_dir=self._state_dir,
@@ -170,7 +171,9 @@ class Supervisor:
             topic_configs=query.launch.topic_configs,
         )
         run.topology = app.topology()
-        program = Program(run.topology, app.policies, (), app.settings, partial(self._first_offsets, query))
+        report = partial(self._processing_log.report_refusal, query.plan.id, run.topology.inputs)
+        on_refused = None if properties["ksql.fail.on.production.error"] else report
+        program = Program(run.topology, app.policies, (), app.settings, partial(self._first_offsets, query), on_refused)
         instance = Instance(program, settings.connections.bootstrap, settings.connections.security, self._environment)
         instance.address = self.address
         return instance

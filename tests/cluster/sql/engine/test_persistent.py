@@ -5,6 +5,7 @@ import re
 import pytest
 import trio
 
+from barnabas.client import NewTopic
 from barnabas.server.monitoring.metrics import Metrics
 from barnabas.sql.engine.refusals import Refused
 from barnabas.sql.engine.transient import routing
@@ -250,3 +251,34 @@ async def test_only_a_cache_joins_the_updates_of_one_commit(server, barnabas, ca
         await sql.run("INSERT INTO orders VALUES ('tea', 1);" * 3 + TOTALS)
         await sql.engine.wait_for_queries()
     assert barnabas.values("TOTALS", committed=True) == [b'{"TOTAL":%d}' % total for total in totals]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("guarantee", ["exactly_once_v2", "at_least_once"])
+async def test_a_query_can_be_told_to_skip_the_rows_that_its_topic_refuses(server, guarantee):
+    create = "CREATE OR REPLACE STREAM wide AS SELECT product, qty, RPAD('', qty, 'x') FROM orders;"
+    given = {"ksql.logging.processing.topic.auto.create": "true", "ksql.streams.processing.guarantee": guarantee}
+    async with server(given) as sql:
+        configs = {"max.message.bytes": "1000", "cleanup.policy": "compact"}
+        await sql.engine.context.own.admin.create_topics([NewTopic("WIDE", 3, configs=configs)])
+        await sql.run(ORDERS + "SET 'auto.offset.reset'='earliest'; INSERT INTO orders (qty) VALUES (9);")
+        for qty in (1, 2000, 2, 3000, 3):
+            await sql.order(tea=qty)
+        id = await sql.start(create)
+
+        async def has_failed():
+            return bool((await sql.run(f"EXPLAIN {id};"))["queryDescription"]["queryErrors"])
+
+        async def reasons():
+            found = await sql.rows("SELECT message->productionError->errorMessage FROM ksql_processing_log;")
+            return {code for code in ("MESSAGE_TOO_LARGE", "INVALID_RECORD") if code in str(found)}
+
+        async def written():
+            found = [qty for (qty,) in await sql.rows("SELECT qty FROM wide;")]
+            return sorted(set(found)) if guarantee == "at_least_once" else found
+
+        await until(has_failed)
+        await sql.run("SET 'ksql.fail.on.production.error'='false';" + create)
+        await until(reasons, {"MESSAGE_TOO_LARGE", "INVALID_RECORD"})
+        await sql.order(tea=4)
+        await until(written, [1, 2, 3, 4])
