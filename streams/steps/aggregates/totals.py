@@ -136,6 +136,14 @@ class TumblingTotals(HoppingAggregate):
             del self._held[start]
         self._store.hold(sum(window.size for window in self._held.values()))
 
+    def _position_after(self, count: int, first: int, last: int) -> int | None:
+        first += -first % self._windows.size
+        while first <= last and (window := self._held.get(first)) is not None and window.is_whole:
+            if (count := count - len(window.totals)) < 0:
+                return first
+            first += self._windows.size
+        return super()._position_after(count, first, last)
+
     def _windows_at(self, first: int, last: int) -> Iterator[Result]:
         whole = [start for start, window in self._held.items() if window.is_whole and first <= start <= last]
         for start in sorted(whole):

@@ -97,7 +97,7 @@ class WindowedAggregate(WindowedStep):
         if self._final is None:
             return time
         last = min(time, max(self._newest, self._silent_time)) - self._delay - 1
-        position: int | None = self._store.time_of_row(self.STRIDE, self._first_open, last)
+        position = self._position_after(self.STRIDE, self._first_open, last)
         return time if position is None else position + self._delay + 1
 
     def flush(self) -> None:
@@ -117,6 +117,11 @@ class WindowedAggregate(WindowedStep):
             silent_for = round((until - self._last_record_at) * 1000)
             self._silent_time = self._newest + min(silent_for, self._delay + 1)
             self._catch_up()
+
+    def _position_after(self, count: int, first: int, last: int) -> int | None:
+        """The position that follows so many results in this range, if it has more."""
+        position: int | None = self._store.time_of_row(count, first, last)
+        return position
 
     def _catch_up(self) -> None:
         time = min(max(self._newest, self._silent_time), self._limit)

@@ -81,6 +81,13 @@ def test_only_a_timestamp_that_closes_a_window_asks_for_a_clearance():
     assert pace_of(tasks).wanted_time() == 112_000
 
 
+def test_totals_that_are_not_stored_yet_close_in_strides_too(monkeypatch):
+    monkeypatch.setattr(WindowedStep, "STRIDE", 1)
+    tasks = Tasks(application(tumbling(10)), is_paced=True)
+    send(tasks, range(0, 70, 10))
+    assert (clear(tasks), len(tasks.written("out"))) == (3, 6)
+
+
 def test_a_clearance_waits_for_the_records_that_it_names():
     tasks = Tasks(application(tumbling(10)), is_paced=True)
     send(tasks, [100, 200])
