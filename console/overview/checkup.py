@@ -81,7 +81,9 @@ def _state(picture: Picture) -> object:
 
 def _snapshot(picture: Picture) -> Snapshot:
     topics = tuple(
-        TopicDescription(row.name, uuid_text(row.facts.topic_id), row.internal, dict(enumerate(row.facts.partitions)))
+        TopicDescription(
+            row.name, uuid_text(row.facts.topic_id), row.facts.internal, dict(enumerate(row.facts.partitions))
+        )
         for row in picture.topics.ordered()
     )
     queues = {

@@ -28,6 +28,7 @@ class TopicRow(Struct, frozen=True, gc=False):
     """A topic. `size` is in bytes, of one replica of each partition, and `rate` in records a second.
 
     `skew`: the records of the fullest partition, divided by the mean. `readings`: its groups, the largest lag first.
+    `internal`: the brokers or a service keep their own data in it. `partition_rates` lacks new partitions.
     """
 
     name: str
@@ -43,6 +44,7 @@ class TopicRow(Struct, frozen=True, gc=False):
     lag: int | None
     readings: tuple[Reading, ...]
     facts: TopicFacts
+    partition_rates: Sequence[float | None]
 
 
 class GroupRow(Struct, frozen=True, gc=False):

@@ -5,6 +5,7 @@ A tally is a generator that pauses after each row, so that its driver can let pa
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Generator, Iterable, Mapping, Sequence
 from typing import Final, TypeVar
@@ -23,6 +24,7 @@ _CLUSTER_STEP: Final = 10.0
 _ROW_STEP: Final = 60.0
 _TREND_STEP: Final = 4.0
 _TREND_SECONDS: Final = 60.0
+_OF_SERVICES: Final = re.compile(r"_barnabas-.*|_confluent-.*|_schemas|connect-(configs|offsets|status)")
 
 
 class History:
@@ -49,7 +51,7 @@ class Tally:
     def __init__(self) -> None:
         self.history: Final = History()
         self._earlier: Mapping[str, TopicFacts] = {}
-        self._rates: dict[str, float] = {}
+        self._rates: dict[str, Sequence[float | None]] = {}
         self._broker_rates: dict[int, float] | None = None
         self._recent: dict[str, Series] = {}
         self._timelines: dict[Place, Timeline] = {}
@@ -94,7 +96,7 @@ class Tally:
             yield
         topics: dict[str, TopicRow] = {}
         for name in sorted(survey.topics):
-            topics[name] = _topic(survey.topics[name], self._rates.get(name), readers.get(name, ()))
+            topics[name] = _topic(survey.topics[name], self._rates.get(name, ()), readers.get(name, ()))
             yield
         brokers = yield from self._brokers(survey)
         own = {name: row for name, row in topics.items() if not row.internal}
@@ -132,18 +134,21 @@ class Tally:
         return before if before is not None and before.topic_id == topic.topic_id else None
 
     def _measure_rates(self, survey: Survey) -> Steps[None]:
-        rates: dict[str, float] = {}
+        rates: dict[str, Sequence[float | None]] = {}
         by_broker: defaultdict[int, float] = defaultdict(float)
         for name, topic in survey.topics.items():
             before = self._before(topic)
             if before is not None and topic.at > before.at:
-                for partition, end, earlier in zip(topic.partitions, topic.ends, before.ends, strict=False):
-                    if end != UNKNOWN and earlier != UNKNOWN:
-                        rate = max(end - earlier, 0) / (topic.at - before.at)
-                        rates[name] = rates.get(name, 0.0) + rate
-                        by_broker[partition.leader] += 0.0 if topic.internal else rate
+                rates[name] = tuple(
+                    None if UNKNOWN in (end, earlier) else max(end - earlier, 0) / (topic.at - before.at)
+                    for end, earlier in zip(topic.ends, before.ends, strict=False)
+                )
+                is_internal = _is_internal(topic)
+                for partition, rate in zip(topic.partitions, rates[name], strict=False):
+                    if rate is not None:
+                        by_broker[partition.leader] += 0.0 if is_internal else rate
             yield
-        self._rates, self._broker_rates = rates, by_broker if rates else None
+        self._rates, self._broker_rates = rates, by_broker or None
 
     def _extended(self, topic: TopicFacts, partition: int) -> Timeline:
         before = self._before(topic)
@@ -177,7 +182,7 @@ class Tally:
         if record and lag is not None and not group.stale:
             _series(self._recent, group.name, _TREND_STEP, _TREND_SECONDS).add(survey.taken, lag)
         recent = self._recent.get(group.name)
-        written = sum(self._rates.get(name, 0.0) for name in positions)
+        written = sum(rate or 0.0 for name in positions for rate in self._rates.get(name, ()))
         trend, change, gone_in = outlook(recent, lag, written) if recent and lag is not None else _NO_OUTLOOK
         return GroupRow(
             group.name,
@@ -279,22 +284,28 @@ def _worst_first(readings: Iterable[Reading]) -> tuple[Reading, ...]:
     return tuple(sorted(readings, key=lambda reading: -(reading.lag or 0)))
 
 
-def _topic(topic: TopicFacts, rate: float | None, readings: Sequence[Reading]) -> TopicRow:
+def _is_internal(topic: TopicFacts) -> bool:
+    return topic.internal or _OF_SERVICES.fullmatch(topic.name) is not None
+
+
+def _topic(topic: TopicFacts, rates: Sequence[float | None], readings: Sequence[Reading]) -> TopicRow:
     partitions = topic.partitions
     counts = [max(end - start, 0) for start, end in zip(topic.starts, topic.ends, strict=True) if min(start, end) >= 0]
     records = sum(counts) if len(counts) == len(partitions) else None
+    known_rates = [rate for rate in rates if rate is not None]
     return TopicRow(
         topic.name,
-        topic.internal,
+        _is_internal(topic),
         len(partitions),
         max((len(each.replicas) for each in partitions), default=0),
         sum(len(each.isr) < len(each.replicas) for each in partitions),
         sum(each.leader == NO_LEADER for each in partitions),
         records,
         _sum(size for size in topic.sizes if size != UNKNOWN),
-        rate,
+        sum(known_rates) if known_rates else None,
         max(counts) * len(counts) / records if records else None,
         _sum(reading.lag for reading in readings),
         _worst_first(readings),
         topic,
+        rates,
     )

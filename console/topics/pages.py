@@ -17,7 +17,7 @@ from barnabas.console.configs.table import settings_of
 from barnabas.console.frame import Problem, Visit, list_view, listing
 from barnabas.console.frame.recent import recently
 from barnabas.console.sweep.charts import chart
-from barnabas.console.sweep.facts import UNKNOWN, TopicFacts
+from barnabas.console.sweep.facts import UNKNOWN
 from barnabas.console.sweep.rows import Picture, TopicRow
 from barnabas.console.sweep.shared import picture_of, sweep_of
 from barnabas.operations.records.limits import aside
@@ -41,6 +41,7 @@ class PartitionRow(Struct, frozen=True):
     end: int | None
     records: int | None
     size: int | None
+    rate: float | None
 
 
 async def patiently(ask: Callable[[], Awaitable[T]]) -> T:
@@ -86,12 +87,13 @@ async def topic_partitions(visit: Visit, topic: str) -> Response:
     picture, row = await _find(visit, topic)
     if row is None:
         return visit.render("topics/partitions.html", topic=topic, picture=None)
-    partitions = [_partition(row.facts, number) for number in range(row.partitions)]
-    sorts: dict[str, Callable[[PartitionRow], int]] = {
+    partitions = [_partition(row, number) for number in range(row.partitions)]
+    sorts: dict[str, Callable[[PartitionRow], float]] = {
         "partition": lambda each: each.number,
         "leader": lambda each: each.view.leader,
         "records": lambda each: each.records or 0,
         "size": lambda each: each.size or 0,
+        "rate": lambda each: each.rate or 0,
     }
     return visit.render(
         "topics/partitions.html",
@@ -104,12 +106,13 @@ async def topic_partitions(visit: Visit, topic: str) -> Response:
     )
 
 
-def _partition(topic: TopicFacts, number: int) -> PartitionRow:
+def _partition(row: TopicRow, number: int) -> PartitionRow:
+    topic, rate = row.facts, row.partition_rates[number] if number < len(row.partition_rates) else None
     start, end, size = (
         None if each[number] == UNKNOWN else each[number] for each in (topic.starts, topic.ends, topic.sizes)
     )
     records = None if start is None or end is None else max(end - start, 0)
-    return PartitionRow(number, topic.partitions[number], start, end, records, size)
+    return PartitionRow(number, topic.partitions[number], start, end, records, size, rate)
 
 
 async def topic_groups(visit: Visit, topic: str) -> Response:

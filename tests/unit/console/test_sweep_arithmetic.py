@@ -53,6 +53,21 @@ def test_a_topic_has_records_size_and_skew_at_once_and_a_rate_from_the_second_pa
     assert [broker.rate for broker in second.brokers] == [7, 0]
 
 
+def test_the_rates_of_partitions_show_a_new_key_before_the_skew_does():
+    tally = Tally()
+    see(tally, topic(100, [9000, 0, UNKNOWN]))
+    assert see(tally, topic(110, [9050, 40, 7, 7])).topics.get("t").partition_rates == (5, 4, None)
+
+
+@pytest.mark.parametrize(("name", "is_own"), [("_barnabas-sql-x", 0), ("connect-status", 0), ("connect-status-2", 1)])
+def test_the_topics_of_services_count_as_internal(name, is_own):
+    tally = Tally()
+    see(tally, topic(100, [0], name=name))
+    seen = see(tally, topic(110, [10], name=name))
+    assert (seen.totals.topics, seen.totals.rate, seen.brokers[0].rate) == (is_own,) * 3
+    assert seen.topics.get(name).rate == 1
+
+
 def test_a_topic_that_was_created_again_has_no_rate():
     tally = Tally()
     see(tally, topic(100, [5]))
