@@ -1,6 +1,7 @@
 """Runs a pipeline of security events on `barnabas dev --all --secure`, until Ctrl-C."""
 
 import argparse
+import os
 import queue
 import signal
 import sys
@@ -82,7 +83,8 @@ def main() -> None:
         url, password = pipeline.addresses["console.url"], (pipeline.secure / "admin.password").read_text().strip()
         print(f"ready: console.url={url}\nLog in as admin, with the password {password}")
         print("Your browser will warn, because the certificate is the demo's own.", SWITCHES, sep="\n", flush=True)
-        if sys.stdout.isatty() and not options.no_browser:
+        has_screen = sys.platform == "darwin" or "DISPLAY" in os.environ or "WAYLAND_DISPLAY" in os.environ
+        if has_screen and sys.stdout.isatty() and not options.no_browser:
             threading.Thread(target=webbrowser.open, args=[url], daemon=True).start()
         try:
             feed = (Generator(options.seed), options.rate, ATTACK_EVERY, stop)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -87,3 +88,26 @@ def running(folder: Path, brokers: int = 3, sshd_log: Path | None = None) -> Ite
         except Exception:
             print(pipeline.logs())
             raise
+
+
+@contextmanager
+def demo(folder: Path, *options: str, brokers: int = 3) -> Iterator[tuple[subprocess.Popen[str], str, str]]:
+    """What `make demo` runs, with the console's URL and the password that it prints."""
+    with claimed(brokers, 1, services=SERVICES) as port:
+        command = [
+            sys.executable,
+            EXAMPLE / "demo.py",
+            f"--dir={folder}",
+            f"--base-port={port}",
+            f"--brokers={brokers}",
+        ]
+        with subprocess.Popen(
+            [*command, *options], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+        ) as process:
+            try:
+                _, ready, login = (process.stdout.readline().strip() for _ in range(3))
+                assert ready.startswith("ready: console.url=")
+                yield process, ready.partition("=")[2], login.split()[-1]
+            finally:
+                process.terminate()
+                process.wait()

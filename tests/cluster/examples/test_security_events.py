@@ -119,6 +119,8 @@ def fix_and_replay(story, streams):
     broken = [line.text.encode() for line in story.lines if "dport=https" in line.text]
     assert broken
     story.wait(lambda: len(pipeline.archived()) >= len(story.lines) - len(broken), "the good events are archived")
+    calls = sum(line.source == "audit" for line in story.lines)
+    story.wait(lambda: len(pipeline.values("raw.audit")) > calls, "a call of the webhook is stored twice")
     story.wait_for_group("security")
     assert pipeline.values("dlq.events") == broken
     pipeline.stop(streams)
@@ -146,7 +148,6 @@ def check_archive(story):
     rows = story.pipeline.archived()
     assert Counter(row["raw"] for row in rows) == Counter(line.text for line in story.lines)
     assert all(row["team"] == ASSETS[row["host"]].team and isinstance(row["time"], datetime) for row in rows)
-    assert len(story.pipeline.values("raw.audit")) > sum(row["kind"] == "audit" for row in rows)
 
 
 def check_tiers(story):

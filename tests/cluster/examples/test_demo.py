@@ -1,0 +1,34 @@
+"""The program behind `make demo`, on a log of sshd."""
+
+from contextlib import closing
+
+import pytest
+
+from barnabas.local.discovery import is_running
+from tests.support.security_events import Watched, demo
+from tests.support.waiting import eventually
+
+pytestmark = [pytest.mark.cluster, pytest.mark.long]
+LOG = """\
+2024-03-03T11:59:40Z gate sshd[7]: Invalid user pi from 192.0.2.7 port 4001
+2024-03-03T11:59:41Z gate sshd[7]: Failed password for invalid user pi from 192.0.2.7 port 4001 ssh2
+2024-03-03T11:59:50Z gate sshd[8]: Failed password for root from 192.0.2.7 port 4002 ssh2
+2024-03-03T11:59:55Z gate sshd[9]: Accepted publickey for ada from 192.0.2.8 port 4003 ssh2
+2024-03-03T12:00:20Z gate sshd[8]: message repeated 3 times: [ Failed password for root from 192.0.2.7 port 4002 ssh2]
+"""
+
+
+def test_the_demo_finds_an_attack_in_an_old_log_and_leaves_nothing_running(tmp_path):
+    folder, log = tmp_path / "the demo", tmp_path / "auth.log"
+    log.write_text(LOG)
+    with demo(folder, f"--sshd-log={log}", brokers=1) as (process, _, _), closing(Watched(folder)) as second:
+        with pytest.raises(FileExistsError, match="already running"):
+            second.start()
+        worked = folder / "logs/responder.log"
+        alert = "rule='failed-logins', address='192.0.2.7', host='gate', team=None"
+        eventually(lambda: worked.exists() and alert in worked.read_text(), "a worker has the alert")
+        eventually(lambda: len(second.archived()) == 7, "all events are archived", pause=0.5)
+        print("fix", file=process.stdin, flush=True)
+        assert "Restarted stream.py with --key account --port-names.\n" in process.stdout
+    assert process.returncode == 0
+    assert not is_running(folder / "cluster")
