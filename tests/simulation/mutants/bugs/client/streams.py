@@ -100,7 +100,7 @@ MUTANTS: Final = (
         1,
         alone=lambda _: slow_code_meets_a_rebalance(),
     ),
-    _bug("store saves too late an offset", "stop", 1, wrapped(Cycle, "committed", _saves_a_later_offset)),
+    _bug("store saves too late an offset", "stop", 4, wrapped(Cycle, "committed", _saves_a_later_offset)),
     _bug("store keeps writes that were aborted", "fence", 1, wrapped(Stores, "open", _keeps_uncommitted_writes)),
     _bug("task does not rewind after a failed commit", "fence", 1, Patch(Intake, "begin", nothing)),
     _bug("task forgets its stream time", "kill", 1, wrapped(Roster, "_starts", _forgets_stream_time)),
@@ -116,7 +116,7 @@ MUTANTS: Final = (
     _regrouped(
         "window closes before its records are read",
         "kill",
-        1,
+        6,
         Patch(Pace, "is_due", property(lambda pace: pace.clearance is not None)),
     ),
     _regrouped("window expires while it is open", "kill", 1, Patch(TimedStore, "_committed_limit", lambda _: FOREVER)),
