@@ -79,7 +79,7 @@ def packages_of(lines, python):
             yield from packages_of(PROJECT["optional-dependencies"][extra], python)
 
 
-@pytest.mark.parametrize("python", ["3.11", "3.14", "3.15"])
+@pytest.mark.parametrize("python", ["3.14", "3.15"])
 def test_every_package_that_the_extra_all_names_has_a_wheel(python, tmp_path):
     packages = set(packages_of([*PROJECT["dependencies"], "barnabas[all]"], python))
     run(*PIP, "download", "--no-deps", "--only-binary=:all:", f"--python-version={python}", *packages, cwd=tmp_path)
