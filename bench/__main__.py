@@ -26,6 +26,7 @@ from bench.scenarios.connect import CONNECT_TABLE
 from bench.scenarios.console import console
 from bench.scenarios.moves import ReassignRun
 from bench.scenarios.permissions import permissions
+from bench.scenarios.pipeline import pipeline
 from bench.scenarios.platform import PLATFORM_TABLE
 from bench.scenarios.queues import QUEUE_TABLE
 from bench.scenarios.registry import registry
@@ -55,6 +56,7 @@ def scenarios(seconds: float = 0.0, gigabytes: float = 0.0) -> dict[str, Scenari
         "permissions": permissions,
         "registry": registry,
         "console": console,
+        "pipeline": pipeline,
     }
 
 
