@@ -1,5 +1,8 @@
 """The S3 sink with a folder as its store."""
 
+import os
+from contextlib import suppress
+
 import pytest
 
 from barnabas.connect import ConnectError
@@ -37,6 +40,29 @@ def test_no_link_leads_out_of_the_folder(tmp_path):
         with pytest.raises(ConnectError, match="leads out"):
             driver.flush()
     assert list((tmp_path / "outside").iterdir()) == []
+
+
+def test_the_sink_writes_where_the_worker_has_looked(tmp_path):
+    (tmp_path / "allowed/a/b").mkdir(parents=True)
+    (tmp_path / "allowed/link").symlink_to(tmp_path / "allowed/a/b")
+    folder = tmp_path / "allowed/link/../.."
+    checked = AllowedPaths([f"{tmp_path}/allowed"]).whole(folder / "lake")
+    with SinkDriver(S3Sink, config(folder)) as driver:
+        driver.open(PLACE)
+    assert list(tmp_path.glob("**/lake")) == [checked]
+
+
+@pytest.mark.parametrize("name", [".barnabas", ".barnabas/new", ".barnabas/locks"])
+def test_no_link_takes_the_sinks_own_files_out_of_the_folder(tmp_path, name):
+    link, kept = tmp_path / "lake/topics" / name, tmp_path / "outside/kept"
+    link.parent.mkdir(parents=True)
+    kept.parent.mkdir()
+    kept.touch()
+    os.utime(kept, (0, 0))
+    link.symlink_to(kept.parent)
+    with suppress(ConnectError), SinkDriver(S3Sink, config(tmp_path)) as driver:
+        driver.open(PLACE)
+    assert list(kept.parent.iterdir()) == [kept]
 
 
 @pytest.mark.parametrize(
