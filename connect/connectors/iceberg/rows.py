@@ -7,6 +7,7 @@ from base64 import b64decode
 from collections.abc import Callable
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
+from functools import partial
 from typing import Any, Final
 from uuid import UUID
 
@@ -15,17 +16,25 @@ from pyiceberg import types
 from barnabas.connect.api import FatalError
 from barnabas.connect.connectors.iceberg.columns import Aliases, is_respelled, other_names
 from barnabas.connect.converters.json.writing import write_schemaless
-from barnabas.connect.data import DataError
+from barnabas.connect.data import DataError, Schema
 from barnabas.connect.data.logical import date_from_days, time_from_millis, timestamp_from_millis
 from barnabas.connect.data.text import scalar_text
 
 Fit = Callable[[Any], Any]
 
+_PER_MILLISECOND: Final[dict[str | None, int]] = {
+    f"io.debezium.time.{unit}{kind}": count
+    for unit, count in (("Micro", 1000), ("Nano", 1_000_000))
+    for kind in ("Time", "Timestamp")
+}
 
-def row_maker(columns: types.StructType, aliases: Aliases) -> Fit:
+
+def row_maker(columns: types.StructType, aliases: Aliases, schema: Schema | None) -> Fit:
     """A function that makes a row of a value, or raises DataError. It leaves out the fields that have no column."""
-    fields = [(field.name, _nullable(field.field_type, field.required, aliases)) for field in columns.fields]
     renamed = {old: field.name for field in columns.fields for old in other_names(field, columns, aliases)}
+    given = dict(schema.fields) if schema is not None and schema.type == "struct" else {}
+    given = {name: given[old] for old, name in renamed.items() if old in given} | given
+    fields = [(it.name, _nullable(it.field_type, it.required, aliases, given.get(it.name))) for it in columns.fields]
 
     def make_row(value: Any) -> dict[str, Any]:
         if not isinstance(value, dict):
@@ -43,8 +52,8 @@ def row_maker(columns: types.StructType, aliases: Aliases) -> Fit:
     return make_row
 
 
-def _nullable(column: types.IcebergType, is_required: bool, aliases: Aliases) -> Fit:
-    fit = _fit(column, aliases)
+def _nullable(column: types.IcebergType, is_required: bool, aliases: Aliases, schema: Schema | None) -> Fit:
+    fit = _fit(column, aliases, schema)
 
     def fit_or_null(value: Any) -> Any:
         if value is not None:
@@ -56,29 +65,35 @@ def _nullable(column: types.IcebergType, is_required: bool, aliases: Aliases) ->
     return fit_or_null
 
 
-def _fit(column: types.IcebergType, aliases: Aliases) -> Fit:
+def _fit(column: types.IcebergType, aliases: Aliases, schema: Schema | None) -> Fit:
+    named, keys, values = (None, None, None) if schema is None else (schema.name, schema.keys, schema.values)
     if isinstance(column, types.StructType):
-        return row_maker(column, aliases)
+        return row_maker(column, aliases, schema)
     if isinstance(column, types.ListType):
-        item = _item(column.element_type, column.element_required, aliases)
+        item = _item(column.element_type, column.element_required, aliases, values)
         return lambda value: [item(each) for each in _only(value, list, tuple)]
     if isinstance(column, types.MapType):
-        key = _nullable(column.key_type, True, aliases)
-        item = _item(column.value_type, column.value_required, aliases)
+        key = _nullable(column.key_type, True, aliases, keys)
+        item = _item(column.value_type, column.value_required, aliases, values)
         return lambda value: [(key(name), item(each)) for name, each in _only(value, dict).items()]
     if type(column) not in _FITS:
         raise FatalError(f"this connector cannot write a column of the type {column}")
-    return _FITS[type(column)]
+    fit = _FITS[type(column)]
+    return (
+        partial(_finer, fit, _PER_MILLISECOND[named])
+        if fit in (_time, _timestamp) and named in _PER_MILLISECOND
+        else fit
+    )
 
 
-def _item(column: types.IcebergType, is_required: bool, aliases: Aliases) -> Fit:
+def _item(column: types.IcebergType, is_required: bool, aliases: Aliases, schema: Schema | None) -> Fit:
     """In a list of lists, pyiceberg would write null for each field whose name it respells."""
 
     def refuse(value: Any) -> Any:
         raise DataError("inside nested lists or maps, names may have only letters, digits and _, and no digit first")
 
     is_nested = isinstance(column, types.ListType | types.MapType)
-    return refuse if is_nested and is_respelled(column) else _nullable(column, is_required, aliases)
+    return refuse if is_nested and is_respelled(column) else _nullable(column, is_required, aliases, schema)
 
 
 def _only(value: Any, *classes: type) -> Any:
@@ -146,6 +161,13 @@ def _timestamp(value: Any) -> Any:
         return timestamp_from_millis(value)
     moment = datetime.fromisoformat(value) if isinstance(value, str) else _only(value, datetime)
     return moment if moment.tzinfo is None else moment.astimezone(UTC)
+
+
+def _finer(fit: Fit, per_millisecond: int, value: Any) -> Any:
+    """A time or timestamp in a smaller unit. Columns hold no more than microseconds."""
+    millis, micros = divmod(_integer(value) * 1000 // per_millisecond, 1000)
+    coarse = fit(millis)
+    return coarse.replace(microsecond=coarse.microsecond + micros)
 
 
 _FITS: Final[dict[type, Fit]] = {

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import lru_cache, partial
 from typing import Any, Final
 
 import pyarrow
@@ -19,6 +20,7 @@ from barnabas.connect.connectors.iceberg.rows import row_maker
 from barnabas.connect.data import DataError, Schema, SinkRecord
 
 _KNOWN_SCHEMAS: Final = 10_000
+_ROW_MAKERS: Final = 100
 
 
 class _Stretch:
@@ -47,7 +49,8 @@ class Target:
             map(_plain, schema_to_pyarrow(self._table.schema(), include_field_ids=False))
         )
         self._aliases = aliases_in(list(self._table.name_mapping() or ()))
-        self._make_row = row_maker(self._columns, self._aliases)
+        self._row_maker = lru_cache(_ROW_MAKERS)(partial(row_maker, self._columns, self._aliases))
+        self._row_maker(None)  # refuses a column that cannot be written, before any record comes
         self._partitioning = PartitionColumns(self._table.spec(), self._columns)
 
     @property
@@ -107,7 +110,8 @@ class Target:
         rejected = []
         for record in records:
             try:
-                rows.append((record, self._partitioning.fitted(self._make_row(record.value))))
+                row = self._row_maker(record.value_schema)(record.value)
+                rows.append((record, self._partitioning.fitted(row)))
             except DataError as error:
                 rejected.append((record, error.with_traceback(None)))
         if rows:

@@ -182,3 +182,17 @@ def test_a_field_in_a_list_of_lists_is_written_or_rejected_but_never_lost(lake):
     good = {"flat": [{"x y": 1}], "deep": [[{"x": 1}]]}
     assert send(lake, EVOLVE, (None, good, {"odd": [[{"x y": 1}]]})) == [1]
     assert lake.rows() == [good | {"odd": None}]
+
+
+@pytest.mark.parametrize(("unit", "scale"), [("Micro", 1), ("Nano", 1000)])
+def test_debeziums_times_are_read_in_their_own_unit(lake, unit, scale):
+    def struct(moment, clock, number):
+        return Schema.struct({"at": moment, "all": Schema.array(moment), "clock": clock, "n": number})
+
+    moment, clock = (INT64.replace(name=f"io.debezium.time.{unit}{kind}") for kind in ("Timestamp", "Time"))
+    early, late = datetime(1969, 12, 31, 23, 59, 59, 999_999, UTC), datetime(2001, 9, 9, 1, 46, 40, 1002, UTC)
+    row = {"at": late, "all": [early], "clock": time(0, 0, 1, 2), "n": 7}
+    counted = {"at": (10**15 + 1002) * scale, "all": [-scale], "clock": 1_000_002 * scale, "n": 7}
+    plain = struct(Schema.timestamp(), Schema.time(), INT64)
+    assert send(lake, {}, (plain, row), (struct(moment, clock, moment), counted, counted | {"clock": 2**62})) == [2]
+    assert lake.rows() == [row, row]
