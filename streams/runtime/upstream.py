@@ -4,7 +4,8 @@ Several tasks write each partition of such a topic, and one can be far ahead of 
 takes every record at once, but its windows follow a new timestamp only after these steps:
 
 1. Ask where the application's inputs end.
-2. Wait until the task of each input has committed that end, or that timestamp. An idle partition is at its end already.
+2. Wait until the task of each input has committed that end, or has passed on that timestamp. An idle partition is at
+   its end already. The task's stream time proves nothing: it also follows tables, and records that a filter drops.
 3. Wait likewise for the ends of each repartition topic on the way. Their timestamps are mixed, and prove nothing.
 4. Ask where the reader's own partitions end. The reader goes on to the timestamp when it has come that far.
 
@@ -44,13 +45,14 @@ class Upstream(Waiter):
         self._not_before = -inf
         topology = context.program.topology
         self._group: Final = topology.application
-        self._in_order: Final = {
-            topic
+        on_the_way = {topic for stage in part.stages for topic in stage}
+        self._next_topics: Final = {
+            topic: topology.repartitions_after(topic) & on_the_way
             for each in topology.sub_topologies
             if each.sources.keys().isdisjoint(topology.repartitions)
             for topic in each.sources
         }
-        """The topics whose tasks take their time from the application's inputs alone."""
+        """Where each input's records go next. Only for tasks that read nothing but the application's inputs."""
 
     async def clear(self, times: Mapping[int, int]) -> dict[int, Clearance]:
         """`times` has the timestamp that each partition's windows wait for."""
@@ -83,7 +85,8 @@ class Upstream(Waiter):
     def _behind(self, offsets: Mapping[Place, OffsetAndMetadata], ends: Mapping[Place, int], time: int) -> list[Place]:
         def is_behind(place: Place) -> bool:
             at = offsets.get(place, OffsetAndMetadata(0))
-            reached = Checkpoint.newest([at.metadata]).stream_time if place[0] in self._in_order else -inf
+            checkpoint = Checkpoint.newest([at.metadata])
+            reached = min(map(checkpoint.newest_sent, self._next_topics.get(place[0], ())), default=-1)
             return at.offset < ends[place] and reached < time
 
         return sorted(filter(is_behind, ends))

@@ -13,6 +13,14 @@ class Checkpoint(msgspec.Struct, omit_defaults=True):
     stream_time: int = -1
     marks: dict[str, int] = {}
 
+    def newest_sent(self, topic: str) -> int:
+        """The highest timestamp that the task has sent to a topic that windows watch, or -1."""
+        return self.marks.get(f"{topic}/sent", -1)
+
+    def sent(self, topic: str, timestamp: int) -> None:
+        """Raise `newest_sent`."""
+        self.marks[f"{topic}/sent"] = max(timestamp, self.newest_sent(topic))
+
     def text(self) -> str:
         """The metadata for an offset."""
         return msgspec.json.encode(self).decode()

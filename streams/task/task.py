@@ -28,7 +28,7 @@ from barnabas.streams.task.context import Shared, StepContext
 from barnabas.streams.task.inputs import Input, Inputs
 from barnabas.streams.task.outputs import Route, Write
 from barnabas.streams.task.pace import Pace
-from barnabas.streams.task.ready import Counters, Ready
+from barnabas.streams.task.ready import Counters, Output, Ready
 from barnabas.streams.task.wiring import children_of, one_by_one
 from barnabas.streams.topology.nodes import Node, Sink
 from barnabas.streams.topology.topology import SubTopology
@@ -251,10 +251,15 @@ class Task:
     def _make(self, node: Node, context: StepContext, partition_counts: Mapping[str, int]) -> Step:
         if node.sink is not None:
             partitions = partition_counts[node.sink.topic] if node.sink.partition else 0
-            return Write(context, node.sink, partitions, self._shared.send)
+            send = self._send_watched if node.sink.topic in self.plan.watched else self._shared.send
+            return Write(context, node.sink, partitions, send)
         if node.routing is not None:
             return Route(context, node.routing, self._shared.send, self.routed)
         return (node.make or _PassOn)(context)
+
+    def _send_watched(self, output: Output) -> None:
+        self._shared.checkpoint.sent(output.topic, max(output.timestamps))
+        self._shared.send(output)
 
     def __str__(self) -> str:
         return f"{self.plan.name}-{self.partition}"

@@ -38,6 +38,8 @@ class SubTopology(msgspec.Struct, frozen=True, eq=False):
     """Its nodes that have windows and get records from a repartition topic."""
     stages: tuple[tuple[str, ...], ...] = ()
     """The topics on the way to those nodes. Each stage feeds the next, and the last has its own repartition topics."""
+    watched: frozenset[str] = frozenset()
+    """The topics that it writes on the way to any paced node. Its tasks commit the newest timestamp sent to each."""
 
     def is_fed_by_many(self, partitions: Mapping[str, int]) -> bool:
         """Whether records can overtake each other on the way to its paced nodes."""
@@ -93,6 +95,11 @@ class Topology:
         """The topics whose records change a store without passing through another topic."""
         return tuple(sorted({topic for node in self.nodes if store in node.writes for topic in self._feeding[node]}))
 
+    def repartitions_after(self, topic: str) -> set[str]:
+        """The repartition topics that this topic's records reach without passing through another."""
+        written = {node.sink.topic for node in self.nodes if node.sink and topic in self._feeding[node]}
+        return written & self.repartitions.keys()
+
     def partition_counts(self, inputs: Mapping[str, int]) -> dict[str, int]:
         """The number of partitions of each input, repartition topic and changelog, given those of the `inputs`.
 
@@ -127,6 +134,7 @@ class Topology:
 
     def _split(self) -> list[SubTopology]:
         parts = []
+        on_the_way = frozenset(topic for stage in self._stages(self._paced) for topic in stage)
         for members in _connected([[node, *node.parents] for node in self.nodes] + self._users_of_stores()):
             nodes = tuple(node for node in self.nodes if node in members)
             sources = {node.source.topic: node.source for node in nodes if node.source}
@@ -136,8 +144,8 @@ class Topology:
             closings = tuple(node.closing for node in self.nodes if node.closing and self._feeding[node] & written)
             stores = {name: self.stores[name] for name in used}
             paced = tuple(node for node in self._paced if node in members)
-            stages = self._stages(paced)
-            parts.append(SubTopology(min(sources), nodes, sources, stores, is_global, closings, paced, stages))
+            stages, watched = self._stages(paced), on_the_way & written
+            parts.append(SubTopology(min(sources), nodes, sources, stores, is_global, closings, paced, stages, watched))
         return sorted(parts, key=lambda part: part.name)
 
     def _stages(self, nodes: Iterable[Node]) -> tuple[tuple[str, ...], ...]:

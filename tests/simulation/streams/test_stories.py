@@ -214,18 +214,21 @@ async def test_an_idle_instance_fetches_seldom_and_still_takes_over_at_once(shop
 async def test_windows_wait_for_a_task_that_is_behind_but_not_for_an_idle_one(shop):
     def regrouping(bootstrap):
         app = App("shop", bootstrap, on_late="stop")
-        moved = app.stream("in", value=str).repartition(partitions=1)
+        moved = app.stream("in", value=str).filter(lambda it: it != "left out").repartition(partitions=1)
         moved.group_by_key().window(tumbling(1)).count().final().to("out")
         return app
 
-    async def send(host, timestamp):
+    async def send(host, timestamp, values=KEYS):
         [partition] = [task.partition for task in tasks(host) if task.sub_topology == "in"]
-        await shop.producer.send_columns("in", KEYS, keys=KEYS, partition=partition, timestamps=[timestamp] * len(KEYS))
+        times = [timestamp] * len(KEYS)
+        await shop.producer.send_columns("in", values, keys=KEYS, partition=partition, timestamps=times)
         return partition
 
     hosts = shop.start(regrouping), shop.start(regrouping)
     await until(lambda: sorted(map(running, hosts)) == [1, 2], 10, "the tasks are not shared")
     slow, fast = sorted(hosts, key=running)
+    place = "in", await send(slow, 999_000, [b"left out"] * len(KEYS))  # this time says nothing about the others
+    await until(lambda: slow.process.instance.session.processor.committed.get(place), 10, "it does not commit")
     slow.process.instance.pause()
     await send(fast, 1000)
     expected = f"the task of in-{await send(slow, 1000)}, to close windows"
