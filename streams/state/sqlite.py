@@ -28,6 +28,7 @@ _SETUP: Final = """
     PRAGMA cache_size = -{kibibytes};
     CREATE TABLE IF NOT EXISTS state (key BLOB PRIMARY KEY, value BLOB, crc INTEGER) WITHOUT ROWID;
 """
+_SELECT: Final = "SELECT key, value, crc FROM state WHERE"
 _DAMAGE: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_ERROR")
 
 
@@ -44,6 +45,7 @@ class SqliteDatabase:
         with self._alone():
             path.mkdir(exist_ok=True)
             self._sqlite: Final = sqlite3.connect(path / "state.db", check_same_thread=False)
+        self._sqlite.text_factory = bytearray  # only a damaged row has text, and it must come as far as `_checked`
         try:
             with self._alone():
                 self._sqlite.executescript(_SETUP.format(kibibytes=memory_bytes >> 10))
@@ -66,11 +68,11 @@ class SqliteDatabase:
 
     def get_all(self, keys: list[bytes]) -> list[bytes]:
         with self._alone():
-            found = [self._sqlite.execute("SELECT * FROM state WHERE key = ?", (key,)).fetchone() for key in keys]
+            found = [self._sqlite.execute(f"{_SELECT} key = ?", (key,)).fetchone() for key in keys]
         return [ABSENT if row is None else self._checked(*row)[1] for row in found]
 
     def scan(self, span: Span, limit: int, *, reverse: bool) -> list[Row]:
-        query = f"SELECT * FROM state WHERE key >= ? AND key < ? ORDER BY key {'DESC' if reverse else 'ASC'} LIMIT ?"
+        query = f"{_SELECT} key >= ? AND key < ? ORDER BY key {'DESC' if reverse else 'ASC'} LIMIT ?"
         with self._alone():
             found = self._sqlite.execute(query, (*span, limit)).fetchall()
         return [self._checked(*row) for row in found]
@@ -97,6 +99,8 @@ class SqliteDatabase:
         try:
             with self._lock:
                 yield
+        except UnicodeDecodeError:  # SQLite's message quotes the damaged bytes
+            raise self._damage("its schema cannot be read") from None
         except (sqlite3.Error, OSError) as error:
             if getattr(error, "sqlite_errorname", "").startswith(_DAMAGE):
                 raise self._damage(error) from None

@@ -1,6 +1,8 @@
 """State on Pythons without rocksdict survives kills and damage too."""
 
 import shutil
+import sqlite3
+from contextlib import closing
 
 import pytest
 
@@ -30,7 +32,16 @@ def test_the_files_of_a_killed_process_have_its_last_write(tmp_path, file):
         assert [state.backend("s", partition).scan(Span(), 9) for partition in (255, 256)] == [[], ROWS[:1]]
 
 
-@pytest.mark.parametrize("harm", [lambda data: b"", lambda data: b"nonsense" * 99, lambda data: data[:9000]])
+@pytest.mark.parametrize(
+    "harm",
+    [
+        lambda data: b"",
+        lambda data: b"nonsense" * 99,
+        lambda data: data[:9000],
+        lambda data: data.replace(b"ROWID", b"ROWI\xff"),
+        lambda data: data.replace(b", crc", b"  crc"),
+    ],
+)
 def test_a_damaged_file_opens_empty(tmp_path, file, harm):
     file.write_bytes(harm(file.read_bytes()))
     with StateFolder(tmp_path, "app") as state:
@@ -41,6 +52,13 @@ def test_a_changed_value_is_found_and_remembered(tmp_path, file):
     file.write_bytes(file.read_bytes().replace(b"value 01000", b"value 99999"))
     with StateFolder(tmp_path, "app") as state, pytest.raises(DamagedState, match="checksum"):
         state.backend("s", 255).get(b"01000")
+    with StateFolder(tmp_path, "app") as state:
+        assert state.offsets() == {}
+
+
+def test_a_value_that_has_turned_into_text_is_damage(tmp_path, file):
+    with closing(sqlite3.connect(file)) as database, database:
+        database.execute("UPDATE state SET value = CAST(value AS TEXT)")
     with StateFolder(tmp_path, "app") as state:
         assert state.offsets() == {}
 
