@@ -33,7 +33,6 @@ from barnabas.server.http.node_pages import probe_pages, show
 from barnabas.server.http.server import Answer, Handler, HttpLimits, HttpRequest, HttpServer
 from barnabas.server.logging import get_logger
 from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.settings.settings import SettingsError
 
 if TYPE_CHECKING:
     from barnabas.server.tls import TlsListener
@@ -77,7 +76,7 @@ async def run_registry(
     """Run until cancelled. Reports the registry's URL to `task_status` once clients can use it.
 
     `cluster` must be open. The registry's own clients connect through `network`, which `tls` encrypts. `metrics`
-    receives the registry's metrics. Raises NodeFailure or SettingsError if the registry cannot start.
+    receives the registry's metrics. Raises NodeFailure if the registry cannot start.
     """
     library = Library(Limits(settings.max_characters, settings.max_references))
     workers = Workers(settings.threads)
@@ -88,11 +87,11 @@ async def run_registry(
     )
     most_bytes = settings.max_characters * _CHARACTER_BYTES
     limits = HttpLimits(max_connections=settings.max_connections)
-    answer = _guarded(partial(handler, api, most_bytes, kept=KeptAnswers(reader.state)), settings)
+    pages = partial(handler, api, most_bytes, kept=KeptAnswers(reader.state))
     requests = RequestStatistics()
     metrics, ready = metrics or Metrics(), trio.Event()
     add_registry_metrics(metrics, reader, requests)
-    measured = _with_probes(requests.measured(answer), metrics, ready)
+    measured = requests.measured(_guarded(lambda rights: _with_probes(pages(rights), metrics, ready), settings))
     http = HttpServer(network, settings.address, measured, limits, setting="listeners", tls=tls)
     await http.bind()
     async with trio.open_nursery() as nursery:
@@ -105,12 +104,12 @@ async def run_registry(
         nursery.start_soon(writer.run)
         ready.set()
         url = f"{'http' if tls is None else 'https'}://{host_port_text(http.host, http.port)}"
-        log.info("schemas read", subjects=len(list(reader.state.subjects)), skipped=reader.skipped)
+        log.info("registry ready", url=url, subjects=len(list(reader.state.subjects)), skipped=reader.skipped)
         task_status.started(url)
 
 
 def _with_probes(api: Handler, metrics: Metrics, ready: trio.Event) -> Handler:
-    """Probes get an answer at once, without a login. Other requests wait until the schemas are read."""
+    """Probes get an answer at once. Other requests wait until the schemas are read."""
     pages = probe_pages(metrics, lambda: [] if ready.is_set() else ["the schemas"])
     probes = show(pages)
 
@@ -148,7 +147,7 @@ def _read(setting: str, path: str, read: Callable[[str], T]) -> T:
         return read(path)
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else error
-        raise SettingsError([f"{setting}: {path}: {reason}"]) from None
+        raise NodeFailure(f"{setting}: {path}: {reason}") from None
 
 
 async def ensure_topic(cluster: Cluster, settings: RegistrySettings) -> None:

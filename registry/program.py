@@ -15,7 +15,7 @@ from barnabas.client.background import Background
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError, ConfigurationError
 from barnabas.client.properties.security import security_settings
-from barnabas.client.security import SecuritySettings, security_of
+from barnabas.client.security import SecuritySettings
 from barnabas.net.addresses import host_of, is_loopback
 from barnabas.net.transport import TcpNetwork
 from barnabas.registry.process import run_registry
@@ -54,7 +54,6 @@ def _prepare(config: Path, given: Mapping[str, str]) -> Service:
     try:
         settings = read_settings(given)
         security = security_settings(config, security_of_store(given))
-        security_of(security)
         own = node_settings(given)
     except (ValueError, ConfigurationError) as error:
         raise SettingsError(str(error).splitlines()) from None
@@ -69,6 +68,7 @@ def _prepare(config: Path, given: Mapping[str, str]) -> Service:
         encrypts=settings.encrypts,
         exposes_passwords=bool(settings.users_file) and not is_private,
         waits_for="the schemas",
+        logs_readiness=True,
     )
 
 

@@ -92,6 +92,8 @@ class Guards:
         headers = Headers(scope=scope)
         if scope["path"] in self._health:
             health = self._health[scope["path"]]()
+            if health.status == 200:
+                return PlainTextResponse("ok\n")
             return Response(health.body, health.status, media_type="application/json")
         if not self._is_ours(headers.get("host", "")):
             return self._refusal(421, f"This server does not know that host name. Add it to {HOSTS}.")

@@ -19,9 +19,11 @@ from barnabas.cli.failures import EXIT_FAILED
 from barnabas.cli.schema.session import known_registry
 from barnabas.cli.terminal.output import show_json
 from barnabas.cli.terminal.wrapping import say
+from barnabas.client.errors import ClientError
 from barnabas.client.network.http_endpoint import HttpEndpoint
+from barnabas.operations.doctor.causes import causes
 from barnabas.operations.doctor.diagnosis import Diagnosis, diagnose, worst_first
-from barnabas.operations.doctor.finding import Severity
+from barnabas.operations.doctor.finding import Finding, Severity
 from barnabas.operations.doctor.services import ServiceReport, check_services
 from barnabas.operations.wording import counted
 
@@ -63,16 +65,20 @@ def doctor(
     )
     if between and sys.stderr.isatty():
         say(f"checking twice, {between:g} seconds apart", err=True)
-    diagnosis = with_admin(access, lambda admin: diagnose(admin, between=between))
+    try:
+        diagnosis = with_admin(access, lambda admin: diagnose(admin, between=between))
+    except ClientError:
+        if services:
+            _show_services_alone(in_trio(check_services, services, access.timeout), as_json=as_json)
+        raise
     reports = in_trio(check_services, services, access.timeout)
-    # Several workers of one group report the same connectors.
-    more = dict.fromkeys(finding for report in reports for finding in report.findings)
-    diagnosis = replace(diagnosis, findings=worst_first([*diagnosis.findings, *more]))
+    diagnosis = replace(diagnosis, findings=_with_services(diagnosis.findings, reports))
     if as_json:
-        states = [{"role": each.role, "url": each.url, "state": each.state} for each in reports]
-        show_json(_json(diagnosis) | ({"services": states} if states else {}))
+        cluster_id, found = diagnosis.seen.snapshot.cluster.cluster_id, _json(diagnosis.findings, reports)
+        show_json({"cluster_id": cluster_id, "healthy": diagnosis.is_healthy, "checked": diagnosis.checked, **found})
     else:
-        _show(diagnosis, reports)
+        _show(diagnosis.findings, reports)
+        _show_totals(diagnosis)
     if not diagnosis.is_healthy:
         raise typer.Exit(EXIT_FAILED)
 
@@ -95,9 +101,21 @@ def _services(
             yield role, HttpEndpoint(url.strip(), login, tls, f"an address for --{role} looks like http://HOST:PORT")
 
 
-def _show(diagnosis: Diagnosis, reports: Sequence[ServiceReport]) -> None:
-    found = diagnosis.causes
-    for cause in found:
+def _with_services(findings: Sequence[Finding], reports: Sequence[ServiceReport]) -> list[Finding]:
+    """Several workers of one group report the same connectors."""
+    return worst_first([*findings, *dict.fromkeys(finding for report in reports for finding in report.findings)])
+
+
+def _show_services_alone(reports: Sequence[ServiceReport], *, as_json: bool) -> None:
+    findings = _with_services((), reports)
+    if as_json:
+        show_json({"cluster_id": None, "healthy": False, "checked": {}, **_json(findings, reports)})
+    else:
+        _show(findings, reports)
+
+
+def _show(findings: Sequence[Finding], reports: Sequence[ServiceReport]) -> None:
+    for cause in causes(findings):
         finding = cause.finding
         say(f"{cause.severity.value:<7} {finding.entity}: {finding.problem}", hang=8)
         say(f"        why: {finding.why}", hang=13)
@@ -106,18 +124,18 @@ def _show(diagnosis: Diagnosis, reports: Sequence[ServiceReport]) -> None:
             say(f"        so:  {consequence}", hang=13)
     for report in reports:
         say(f"{report.role} at {report.url}: {report.state}")
-    checked = diagnosis.checked
+
+
+def _show_totals(diagnosis: Diagnosis) -> None:
+    checked, found = diagnosis.checked, diagnosis.causes
     numbers = ", ".join(counted(checked[f"{noun}s"], noun) for noun in ("broker", "topic", "partition", "group"))
     kinds = ", ".join(counted(sum(cause.severity is each for cause in found), each.value) for each in Severity)
     say(f"checked {numbers}: {kinds}")
 
 
-def _json(diagnosis: Diagnosis) -> dict[str, Any]:
-    findings = diagnosis.findings
+def _json(findings: Sequence[Finding], reports: Sequence[ServiceReport]) -> dict[str, Any]:
+    states = [{"role": each.role, "url": each.url, "state": each.state} for each in reports]
     return {
-        "cluster_id": diagnosis.seen.snapshot.cluster.cluster_id,
-        "healthy": diagnosis.is_healthy,
-        "checked": diagnosis.checked,
         "findings": [
             {
                 "severity": finding.severity.value,
@@ -134,6 +152,7 @@ def _json(diagnosis: Diagnosis) -> dict[str, Any]:
                 "finding": findings.index(cause.finding),
                 "consequences": [findings.index(each) for each in cause.consequences],
             }
-            for cause in diagnosis.causes
+            for cause in causes(findings)
         ],
+        **({"services": states} if states else {}),
     }

@@ -121,7 +121,9 @@ async def _registry(visit: _Visit) -> str:
 
 
 async def _console(visit: _Visit) -> str:
-    visit.read(await visit.ask("/health/ready"), _Readiness)
+    answer = await visit.ask("/health/ready")
+    if (answer.status, answer.body) != (200, b"ok\n"):
+        visit.read(answer, _Readiness)
     return "ready"
 
 

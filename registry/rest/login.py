@@ -117,9 +117,13 @@ def known_user(header: str, users: Mapping[str, User]) -> str | None:
     except UnicodeDecodeError:
         text = login.decode("latin-1")  # as Python's requests sends it
     name, _, password = text.partition(":")
-    # An unknown name takes as long as a known one.
+    return name if has_password(users, name, password) and scheme.lower() == "basic" else None
+
+
+def has_password(users: Mapping[str, User], name: str, password: str) -> bool:
+    """An unknown name takes as long as a known one."""
     user = users.get(name) or next(iter(users.values()))
-    return name if user.password.matches(password) and name in users and scheme.lower() == "basic" else None
+    return user.password.matches(password) and name in users
 
 
 def users_of_setting(path: str, mistakes: list[str]) -> Mapping[str, User]:

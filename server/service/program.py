@@ -40,6 +40,8 @@ class Service:
     waits_for: str = "the brokers"
     details: Mapping[str, object] = field(default_factory=dict)
     """For the log and for `/status`."""
+    logs_readiness: bool = False
+    """Whether `running` writes that line itself."""
 
 
 def run_service(
@@ -110,7 +112,8 @@ async def _main(
     ):
         missing.clear()
         process.started()
-        log.info(f"{role} ready", url=url, **service.details)
+        if not service.logs_readiness:
+            log.info(f"{role} ready", url=url, **service.details)
         if channel is None:
             print(f"ready: {service.url_setting}={service.public_url or url}", flush=True)
         else:

@@ -11,7 +11,6 @@ import trio
 
 from barnabas.net.transport import Network
 from barnabas.server.failure import NodeFailure
-from barnabas.server.http.node_pages import health_pages
 from barnabas.server.http.server import Answer, HttpRequest, HttpServer, text_answer
 from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.monitoring.probes import add_readiness
@@ -51,6 +50,11 @@ def metrics_of(status: InstanceStatus, counts: Counts) -> Metrics:
     return metrics
 
 
+def missing_in(status: InstanceStatus) -> list[str]:
+    """What keeps the instance from being ready."""
+    return [] if status.state == "running" else [f"its tasks ({status.state})"]
+
+
 async def listen(
     nursery: trio.Nursery, network: Network, address: str, status: Callable[[], InstanceStatus], counts: Counts
 ) -> int:
@@ -65,14 +69,13 @@ async def listen(
 
 
 async def _answer(status: Callable[[], InstanceStatus], counts: Counts, request: HttpRequest) -> Answer:
-    def missing() -> list[str]:
-        state = status().state
-        return [] if state == "running" else [f"its tasks ({state})"]
-
     if request.path == "/metrics":
         metrics = metrics_of(status(), counts)
-        add_readiness(metrics, "streams", missing)
+        add_readiness(metrics, "streams", lambda: missing_in(status()))
         return Answer(200, _TEXT_FORMAT, await metrics.page())
-    if page := health_pages(missing).get(request.path):
-        return page()
+    if request.path == "/health/live":
+        return text_answer(200, "alive")
+    if request.path == "/health/ready":
+        state = status().state
+        return text_answer(200 if state == "running" else 503, state)
     return text_answer(404, "there are /metrics, /health/live and /health/ready")

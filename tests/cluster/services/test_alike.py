@@ -68,6 +68,12 @@ def test_a_taken_port(role, tmp_path, silent):
     assert said(tmp_path, role)[-1] == f"cannot listen on {silent} (listeners): Address already in use"
 
 
+def test_a_registry_that_cannot_read_its_users_may_be_restarted(tmp_path, silent):
+    with service("registry", tmp_path, {"bootstrap.servers": silent, "barnabas.http.users.file": "late"}) as process:
+        assert process.wait(SECONDS) == 1
+    assert said(tmp_path, "registry")[-1] == "barnabas.http.users.file: late: No such file or directory"
+
+
 @each_but_the_console
 def test_a_wrong_password(role, tmp_path, client):
     with service(role, tmp_path, client, "--override", f"sasl.jaas.config={LOGIN.format('ann', 'guess')}") as process:
@@ -82,7 +88,7 @@ def test_a_wrong_password(role, tmp_path, client):
 def test_without_brokers_it_is_live_and_not_ready(role, tmp_path, silent):
     def is_live():
         try:
-            return httpx.get(f"{url}/health/live").json() == {"live": True}
+            return httpx.get(f"{url}/health/live").status_code == 200
         except httpx.TransportError:
             return False
 
@@ -134,7 +140,8 @@ def test_from_start_to_stop(role, tmp_path, client):
             api, pages = url_of(process), f"http://127.0.0.1:{port}"
             eventually(lambda: b"READY=1" in systemd.recv(1000))
             for url in api, pages:
-                assert get(f"{url}/health/ready").json() == {"ready": True, "missing": []}
+                is_text = url == api and role != "registry"
+                assert get(f"{url}/health/ready").text == ("ok\n" if is_text else '{"ready": true, "missing": []}\n')
                 assert (metric(url, "service_ready"), metric(url, "certificate_end_seconds")) == (1, end)
             assert get(f"{pages}/status").json()["role"] == role
             end = renew(2091)

@@ -95,10 +95,29 @@ def test_a_failed_task_and_a_failed_query(bootstrap, urls, folder):
 def test_it_has_the_metrics_of_its_dashboard(role, urls):
     """Those of streams exist only while a query runs."""
     used = re.findall(r"\b(?:barnabas(?!_streams)|process)_\w+", (GRAFANA / f"{role}.json").read_text())
-    served = re.findall(r"^# TYPE (\w+)", httpx.get(f"{urls[role]}/metrics", timeout=SECONDS).text, re.M)
+    page = httpx.get(f"{urls[role]}/metrics", auth=("ann", "secret"), timeout=SECONDS).text
+    served = re.findall(r"^# TYPE (\w+)", page, re.M)
     assert {name.removesuffix("_bucket") for name in used} <= set(served)
 
 
 def test_the_registry_names_its_cluster(bootstrap, urls):
     about = httpx.get(f"{urls['registry']}/v1/metadata/id", auth=("ann", "secret"), timeout=SECONDS).json()
     assert about["scope"]["clusters"]["kafka-cluster"] == doctor(bootstrap)["cluster_id"]
+
+
+@pytest.mark.parametrize("path", ["/metrics", "/health/live", "/health/ready"])
+def test_a_registry_with_users_shows_nothing_without_a_login(path, urls):
+    answers = (httpx.get(urls["registry"] + path, auth=login, timeout=SECONDS) for login in (None, ("ann", "secret")))
+    assert [each.status_code for each in answers] == [401, 200]
+
+
+def test_services_are_checked_although_no_broker_answers():
+    with claimed(1, 1) as port:
+        nowhere = f"127.0.0.1:{port}"
+        words = ("doctor", "--bootstrap", nowhere, "--timeout", "1")
+        text, data = (run_here(*words, f"--sql=http://{nowhere}", *more) for more in ([], ["--json"]))
+        alone = run_here(*words, "--json")
+    assert f"sql at http://{nowhere}: unreachable" in text.stdout
+    assert nowhere in text.stderr
+    report = json.loads(data.stdout)
+    assert (report["healthy"], [*errors(report)], alone.stdout) == (False, ["service-unreachable"], "")

@@ -95,7 +95,7 @@ def test_a_join_and_a_windowed_sum_give_final_results(barnabas, new_app):
         assert 'barnabas_streams_tasks{role="active"} 4.0' in text
         assert 'barnabas_service_ready{role="streams"} 1.0' in text
         with urllib.request.urlopen(f"http://127.0.0.1:{instance.metrics_port}/health/live") as page:
-            assert b'"live"' in page.read()
+            assert page.read().strip() == b"alive"
     documented = re.findall(
         r"^\| `(barnabas_streams_\w+)`.*\| (.*) \|$", (DOCS / "reference/metrics.md").read_text(), re.M
     )
