@@ -21,6 +21,11 @@ from barnabas.protocol.acls import ANYTHING, EVERYBODY
 _MECHANISMS: Final = ("SCRAM-SHA-512", "SCRAM-SHA-256")
 
 
+def _is_own(visit: Visit, name: str) -> bool:
+    """A user of the console's file is not the Kafka user of the same name."""
+    return name == visit.user and not visit.cluster.users
+
+
 @dataclass(frozen=True, slots=True)
 class UserRow:
     name: str
@@ -86,7 +91,7 @@ async def _plan_set(visit: Visit, form: Form) -> Plan:
 
     replaces = (await part(has_one(), True)).value
     warnings = ["Clients with the old password can no longer log in."] if replaces else []
-    if name == visit.user:
+    if _is_own(visit, name):
         warnings.append("This is your own user. You will have to log in again.")
     if await is_super_user(admin, name):
         warnings.append("This user is in `super.users`, so the password allows everything.")
@@ -122,7 +127,7 @@ async def _plan_remove(visit: Visit, form: Form) -> Plan:
         changes=await mechanisms_of(admin, name),
         warnings=[
             "Its clients can no longer log in. Their open connections, its ACLs and its quotas stay.",
-            *(["This is your own user. You will be logged out."] if name == visit.user else []),
+            *(["This is your own user. You will be logged out."] if _is_own(visit, name) else []),
         ],
         confirm=name,
     )

@@ -19,6 +19,7 @@ from barnabas.console.frame.jobs import Job
 from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.problems import Problem
 from barnabas.console.settings import ClusterSettings, ConsoleSettings
+from barnabas.registry.rest.login import has_password
 from barnabas.server.logging import get_logger
 
 log = get_logger("barnabas.console")
@@ -48,8 +49,7 @@ def client_arguments(cluster: ClusterSettings, credentials: Credentials | None) 
 async def try_login(cluster: ClusterSettings, credentials: Credentials) -> None:
     """Log in on a new connection. Raises AuthenticationFailed, or another ClientError if no broker answers."""
     if cluster.users:
-        user = cluster.users.get(credentials.user)
-        if user is None or not user.password.matches(credentials.password):
+        if not has_password(cluster.users, credentials.user, credentials.password):
             raise AuthenticationFailed("the users file does not have this name and password")
         return
     async with Admin(cluster.bootstrap, timeout=cluster.timeout, **client_arguments(cluster, credentials)) as admin:

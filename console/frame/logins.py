@@ -1,4 +1,4 @@
-"""Users log in with their own Kafka credentials. The cluster checks them, and then decides what the user may do."""
+"""Users log in with their own Kafka credentials, which the cluster checks, or as the users of a file."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ async def login_page(visit: Visit) -> Response:
 async def _log_in(visit: Visit, credentials: Credentials) -> None:
     console, user = visit.console, credentials.user
     if not user or not credentials.password or len(user + credentials.password) > _LONGEST:
-        raise Problem("Give your Kafka user name and its password.")
+        raise Problem("Give your user name and its password.")
     peer = visit.request.client.host if visit.request.client else ""
     # The limit of a user alone is the highest, so that strangers cannot easily lock a user out.
     limits: dict[Hashable, int] = {("both", peer, hash(user)): 5, ("peer", peer): 50, ("user", hash(user)): 100}
@@ -76,7 +76,8 @@ async def _log_in(visit: Visit, credentials: Credentials) -> None:
         await try_login(visit.cluster, credentials)
     except (AuthenticationFailed, ConfigurationError) as error:
         log.warning("login refused", user=user, peer=peer, cluster=visit.cluster.name, reason=str(error))
-        raise Problem("The cluster refused this name and password.", 403) from None
+        judge = "console" if visit.cluster.users else "cluster"
+        raise Problem(f"The {judge} refused this name and password.", 403) from None
     except ClientError:
         console.guesses.take_back(limits)
         raise

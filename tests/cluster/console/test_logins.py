@@ -131,6 +131,7 @@ def test_users_of_a_file_act_with_the_consoles_credentials(secure_kafka, tmp_pat
     console = running_console(secure_kafka.bootstrap, areas=[sample_area([])], clusters=read.clusters, login=read.login)
     with console as url, Browser(url) as browser:
         browser.log_in("anna", "wrong", 403)
+        browser.log_in("nobody", "right", 403)
         browser.log_in(own["sasl_username"], own["sasl_password"], 403)
         assert is_out(browser)
         browser.log_in("anna", "right")
