@@ -191,3 +191,13 @@ groups:
         expr: sum by (instance, query) (increase(barnabas_streams_bad_records_total{reason=~"undecodable|failed"}[10m])) > 0
         labels: {severity: warning}
         annotations: {summary: "A query or an application on {{ $labels.instance }} cannot process some records"}
+      - alert: BarnabasOperatorCannotWatch
+        expr: barnabas_operator_failing_watches > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "The operator {{ $labels.instance }} does not see the changes of some resources"}
+      - alert: BarnabasResourceNotReady
+        expr: sum by (kind, resource_namespace) (barnabas_operator_resources{ready="false"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations: {summary: "A {{ $labels.kind }} in {{ $labels.resource_namespace }} is not ready"}

@@ -16,6 +16,8 @@ GRAFANA = ROOT / "deploy" / "grafana"
 RULES = ROOT / "deploy" / "prometheus" / "alerts.yml"
 MINUTES = 60
 HEALTHY = {
+    'barnabas_operator_failing_watches{instance="o"}': "0",
+    'barnabas_operator_resources{kind="Kafka",ready="true"}': "1",
     'barnabas_service_ready{instance="s",role="sql"}': "1",
     'up{instance="s"}': "1",
     'up{instance="another program"}': "0",
@@ -62,6 +64,8 @@ def slow(metric: str, labels: str = "") -> dict[str, str]:
 
 
 RAISED = {
+    "BarnabasOperatorCannotWatch": {'barnabas_operator_failing_watches{instance="o"}': steady("1")},
+    "BarnabasResourceNotReady": {'barnabas_operator_resources{kind="Kafka",ready="false"}': steady("1")},
     "BarnabasStreamsSkipsRecords": {'barnabas_streams_bad_records_total{instance="s",reason="failed"}': rising(1)},
     "BarnabasSqlDegraded": {'barnabas_sql_degraded{instance="s"}': steady("1")},
     "BarnabasSqlQueryFails": {'barnabas_sql_query_state{query="Q",state="ERROR"}': steady("1")},
