@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import logging
+import os
 import signal
 import sys
 import threading
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager, contextmanager
 from functools import partial
@@ -15,6 +16,7 @@ from typing import Final, Literal
 
 import trio
 
+from barnabas.client.background import Background
 from barnabas.client.either_loop import on_trio, under_asyncio
 from barnabas.streams.errors import StreamsError
 from barnabas.streams.runtime.instance import Instance
@@ -71,12 +73,28 @@ def run_as_program(instance: Instance, loop: Loop) -> None:
     is_main = threading.current_thread() is threading.main_thread()
     before = {number: signal.signal(number, on_signal) for number in _SIGNALS if is_main}
     try:
-        _run_loop(instance, loop, lambda: None)
+        _run_loop(partial(_serve_as_program, instance), loop)
     finally:
         for number, handler in before.items():
             signal.signal(number, handler)
     if error := instance.status().error:
         raise StreamsError(error)
+
+
+async def _serve_as_program(instance: Instance) -> None:
+    async with Background() as nursery:
+        if "NOTIFY_SOCKET" in os.environ:
+            nursery.start_soon(_inform_systemd, instance)
+        await _serve(instance, lambda: None)
+
+
+async def _inform_systemd(instance: Instance) -> None:
+    """It announces no stop, because the unit's other processes may go on."""
+    from barnabas.server.process import StopRequest  # noqa: PLC0415 - only under systemd
+    from barnabas.server.systemd import keep_systemd_informed  # noqa: PLC0415 - only under systemd
+    from barnabas.streams.runtime.metrics import missing_in  # noqa: PLC0415 - only under systemd
+
+    await keep_systemd_informed(lambda: missing_in(instance.status()), StopRequest())
 
 
 async def _serve(instance: Instance, started: Callable[[], object]) -> None:
@@ -111,7 +129,7 @@ def _in_thread(instance: Instance, loop: Loop) -> Iterator[None]:
 
     def run() -> None:
         try:
-            _run_loop(instance, loop, started.set)
+            _run_loop(partial(_serve, instance, started.set), loop)
             outcome.set_result(None)
         except BaseException as error:  # noqa: BLE001 - raised at the end of the block
             if started.is_set():
@@ -132,8 +150,7 @@ def _in_thread(instance: Instance, loop: Loop) -> Iterator[None]:
     outcome.result()
 
 
-def _run_loop(instance: Instance, loop: Loop, started: Callable[[], object]) -> None:
-    serve = partial(_serve, instance, started)
+def _run_loop(serve: Callable[[], Awaitable[None]], loop: Loop) -> None:
     if loop == "trio":
         trio.run(serve)
     else:

@@ -1,13 +1,15 @@
 """`barnabas streams run`: its processes share the work, survive SIGKILL, and stop together."""
 
+import socket
 import subprocess
 import sys
+import uuid
 
 import pytest
 
 from barnabas.client.blocking import Admin, Producer
 from tests.support.streams.kills import check_sums_under_kills, children_of
-from tests.support.waiting import eventually
+from tests.support.waiting import SECONDS, eventually
 
 pytestmark = pytest.mark.long
 PROGRAM = """
@@ -79,3 +81,22 @@ def test_a_stop_that_exceeds_close_timeout_is_a_failure(barnabas, tmp_path):
             command.terminate()
         errors = command.communicate()[1]
     assert (command.returncode, "longer than close_timeout" in errors, "Traceback" in errors) == (1, True, False)
+
+
+@pytest.mark.barnabas(topics={"in": 2, "out": 1})
+@pytest.mark.parametrize("option", ["--processes=2", "--loop=asyncio"])
+def test_systemd_learns_when_the_tasks_run(barnabas, tmp_path, monkeypatch, option):
+    channel = uuid.uuid4().hex
+    monkeypatch.setenv("NOTIFY_SOCKET", f"@{channel}")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(f"\0{channel}")
+        systemd.settimeout(SECONDS)
+        with start(barnabas, tmp_path, "shop", option) as command:
+            try:
+                assert b"EXTEND_TIMEOUT_USEC" in systemd.recv(1000)
+                eventually(lambda: b"READY=1" in systemd.recv(1000))
+                assert members(barnabas) > 0
+            finally:
+                command.terminate()
+                errors = command.communicate()[1]
+    assert command.returncode == 0, errors
