@@ -1,7 +1,7 @@
 # Three nodes on one machine: docker compose -f deploy/container/compose.yml up --wait
 # Clients on the machine use localhost:9092,localhost:9093,localhost:9094; other containers use node-1:19092.
-# With `--profile services` before `up`, the registry, Connect, SQL and the console start too. For their login, see
-# docs/operate/services.md.
+# With `--profile services` before `up`, the registry, Connect, SQL and the console start too. They need
+# BROKERS_ON=127.0.0.1 in the file .env, which keeps other machines from the brokers. See docs/operate/services.md.
 
 x-node: &node
   image: barnabas
@@ -45,7 +45,7 @@ services:
       <<: *settings
       KAFKA_NODE_ID: 1
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://node-1:19092,HOST://localhost:9092
-    ports: ["9092:9092"]
+    ports: ["${BROKERS_ON:-}:9092:9092"]
     volumes: ["node-1:/var/lib/kafka/data"]
   node-2:
     <<: *node
@@ -53,7 +53,7 @@ services:
       <<: *settings
       KAFKA_NODE_ID: 2
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://node-2:19092,HOST://localhost:9093
-    ports: ["9093:9092"]
+    ports: ["${BROKERS_ON:-}:9093:9092"]
     volumes: ["node-2:/var/lib/kafka/data"]
   node-3:
     <<: *node
@@ -61,7 +61,7 @@ services:
       <<: *settings
       KAFKA_NODE_ID: 3
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://node-3:19092,HOST://localhost:9094
-    ports: ["9094:9092"]
+    ports: ["${BROKERS_ON:-}:9094:9092"]
     volumes: ["node-3:/var/lib/kafka/data"]
 
   # The passwords are in a volume, because a Compose secret keeps the owner that its file has on the host.
@@ -69,6 +69,8 @@ services:
     <<: *node
     profiles: [services]
     command: /etc/kafka/services/first-users
+    environment:
+      BROKERS_ON: ${BROKERS_ON:-}
     restart: "no"
     healthcheck: {disable: true}
     volumes: ["users:/etc/kafka/secrets"]
@@ -83,6 +85,8 @@ services:
     command: barnabas connect worker --config /etc/kafka/services/connect.properties
     environment:
       BARNABAS_CONNECT_BOOTSTRAP_SERVERS: *brokers
+      BARNABAS_CONNECT_SCHEMA_REGISTRY_URL: http://registry:8081
+      BARNABAS_CONNECT_SCHEMA_REGISTRY_BASIC_AUTH_USER_INFO: services:$${file:/etc/kafka/secrets/users:services}
     ports: ["127.0.0.1:8083:8083"]
   sql:
     <<: *service

@@ -70,7 +70,7 @@ outside:
   annotations: {}
 
 # The Secret that says who may log in to the services below (docs/operate/services.md). Its key `users` has lines such
-# as `anna: secret`. SQL needs a user called `services`. Each key becomes a file in /etc/kafka/secrets.
+# as `anna: secret`. SQL and Connect log in as `services`. Each key becomes a file in /etc/kafka/secrets.
 usersSecret: ""
 
 # The chart connects the enabled services to each other. All four take the values that `connect` shows.

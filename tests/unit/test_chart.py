@@ -167,3 +167,15 @@ def test_brokers_find_their_zone_on_every_release(release: str, value: str, sour
     spec = of_kind(objects, "StatefulSet")["kafka-barnabas-broker"]["spec"]["template"]["spec"]
     assert ("BARNABAS_BROKER_RACK" in str(spec)) == (source == "pod")
     assert ("initContainers" in spec) == bool(of_kind(objects, "ClusterRole")) == (source == "node")
+
+
+@pytest.mark.parametrize(("role", "prefix"), [("connect", "schema.registry"), ("sql", "ksql.schema.registry")])
+def test_the_login_survives_other_providers_and_goes_to_no_other_registry(role: str, prefix: str) -> None:
+    def settings_with(line: str) -> dict[str, str]:
+        files = of_kind(render(*WITH_SERVICES, f"{role}.settings." + line.replace(".", "\\.")), "ConfigMap")
+        return dict(each.split("=") for each in files[f"kafka-barnabas-{role}"]["data"][f"{role}.properties"].split())
+
+    settings, login = settings_with("config.providers=env"), f"{prefix}.basic.auth.user.info"
+    assert settings["config.providers"] == "env,chart"
+    assert settings[login].startswith("services:${chart:")
+    assert login not in settings_with(f"{prefix}.url=http://elsewhere")

@@ -24,6 +24,7 @@
     "barnabas.http.users.file" $users
     "http.listener" "0.0.0.0:9292"
 -}}
+{{- $called := dict -}}
 {{- if eq $role "registry" -}}
 {{- $settings = merge $settings (dict
     "kafkastore.bootstrap.servers" $brokers
@@ -43,6 +44,7 @@
     "value.converter" "org.apache.kafka.connect.json.JsonConverter"
     "exactly.once.source.support" "enabled"
 ) -}}
+{{- $called = dict "registry" "schema.registry" -}}
 {{- else if eq $role "sql" -}}
 {{- $settings = merge $settings (dict
     "bootstrap.servers" $brokers
@@ -50,15 +52,8 @@
     "ksql.internal.topic.replicas" $copies
     "ksql.logging.processing.topic.replication.factor" $copies
     "ksql.streams.state.dir" "/var/lib/kafka/data/sql"
-    "config.providers" "file"
-    "config.providers.file.class" "org.apache.kafka.common.config.provider.FileConfigProvider"
 ) -}}
-{{- range $other, $setting := dict "registry" "ksql.schema.registry" "connect" "ksql.connect" -}}
-{{- with index $urls $other -}}
-{{- $_ := set $settings (print $setting ".url") . -}}
-{{- $_ := set $settings (print $setting ".basic.auth.user.info") (printf "services:${file:%s:services}" $users) -}}
-{{- end -}}
-{{- end -}}
+{{- $called = dict "registry" "ksql.schema.registry" "connect" "ksql.connect" -}}
 {{- else -}}
 {{- $host := printf "%s-console.%s" $prefix $root.Release.Namespace -}}
 {{- $settings = merge $settings (dict
@@ -71,5 +66,18 @@
 {{- if $urls.registry }}{{ $_ := set $settings "basic.auth.credentials.source" "SASL_INHERIT" }}{{ end -}}
 {{- end -}}
 {{- range $name, $value := (index $root.Values $role).settings }}{{ $_ := set $settings $name $value }}{{ end -}}
+{{- /* The password goes only to the chart's own services. Its provider joins those that the values name. */ -}}
+{{- range $other, $setting := $called -}}
+{{- $url := index $urls $other -}}
+{{- if and $url (eq $url (dig (print $setting ".url") $url $settings)) -}}
+{{- $settings = merge $settings (dict
+    (print $setting ".url") $url
+    (print $setting ".basic.auth.user.info") (printf "services:${chart:%s:services}" $users)
+    "config.providers.chart.class" "org.apache.kafka.common.config.provider.FileConfigProvider"
+) -}}
+{{- $providers := append (get $settings "config.providers" | splitList ",") "chart" -}}
+{{- $_ := set $settings "config.providers" ($providers | compact | uniq | join ",") -}}
+{{- end -}}
+{{- end -}}
 {{- include "barnabas.lines" $settings -}}
 {{- end -}}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import socket
 import sys
 
 import httpx
@@ -45,6 +46,33 @@ def tour(urls: dict[str, str], password: str | None, probes: list[str], seconds:
         for page, word in {"schemas": "orders-value", "connectors": "New connector", "sql/queries": "TOTALS"}.items():
             text = good(http.get(f"{console}/{page}")).text
             assert word in text, (page, text[-3000:])
+        deliver_an_order(http, urls["connect"], seconds)
+
+
+def deliver_an_order(http: httpx.Client, worker: str, seconds: float) -> None:
+    """The connector names no registry. It cannot read the file from which the worker has its login."""
+    with socket.create_server(("node", 0)) as server:
+        sink = {
+            "connector.class": "io.confluent.connect.http.HttpSinkConnector",
+            "topics": "orders",
+            "http.api.url": f"http://node:{server.getsockname()[1]}/",
+            "request.body.format": "json",
+            "value.converter": "io.confluent.connect.protobuf.ProtobufConverter",
+        }
+        if http.auth is not None:
+            header = "a:${file:/etc/kafka/secrets/users:admin}${chart:/etc/kafka/secrets/users:admin}"
+            refusal = http.put(f"{worker}/connectors/out/config", json=sink | {"headers": header})
+            assert "allowed.paths" in refusal.text, refusal.text
+        http.put(f"{worker}/connectors/out/config", json=sink).raise_for_status()
+        server.settimeout(seconds)
+        with server.accept()[0] as peer:
+            peer.settimeout(seconds)
+            request = b""
+            while b'"tea"' not in request:
+                more = peer.recv(4096)
+                assert more, request
+                request += more
+            peer.sendall(b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
 
 
 if __name__ == "__main__":
