@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -15,6 +16,13 @@ from barnabas.operations.declared.declaration import MASK
 from barnabas.operations.declared.state import RealConnector
 
 _PAUSES: Final = (0.1, 0.3, 1, 2, 4, 8)
+_SECRET_NAME: Final = re.compile(r"(?:credentials?[._-]json|connection[._-]?string|[._-]pass)$", re.IGNORECASE)
+_SECRET_TEXT: Final = re.compile(
+    r"PRIVATE KEY-----|https?://[^\s/:@$]+:?@|jdbc:oracle:\w+:[^/@]+/[^@$]|\bBearer [^\s$]"
+    r'|(?:password|secret|token|api[_-]?key)"\s*:\s*"[^"$]|https://hooks\.slack\.com/',
+    re.IGNORECASE,
+)
+"""An export goes into git, so it leaves out more than workers mask."""
 
 
 class Workers(ConnectClient):
@@ -40,9 +48,18 @@ class Workers(ConnectClient):
             found[name] = RealConnector({key: value for key, value in config.items() if value is not None}, state)
         return found
 
+    async def used_topics(self, name: str) -> list[str]:
+        """Empty if the connector has just gone, or if the worker does not track topics."""
+        try:
+            return list(await self.topics(name))
+        except WorkerError as error:
+            if error.status != 404 and not (error.status == 403 and "tracking" in str(error)):
+                raise
+            return []
+
     async def secret_names(self, config: Mapping[str, str]) -> set[str]:
         """Java's workers mask nothing, so the names and the types of the settings decide."""
-        typed: set[str] = set()
+        typed = {key for key, text in config.items() if _SECRET_NAME.search(key) or _SECRET_TEXT.search(text)}
         for key, plugin in config.items():
             is_step = key.startswith(("transforms.", "predicates.")) and key.endswith(".type")
             if key == "connector.class" or key.endswith(".converter") or is_step:

@@ -39,4 +39,5 @@ def export(
     Environment variables stand in the place of secrets.
     """
     session = session_for(only or (), access, registry_url, connect_url, authority)
-    typer.echo(session.run(lambda platform: export_yaml(platform, scope=scope or (), only=only or ())), nl=False)
+    text = session.run(lambda platform: export_yaml(platform, scope=scope or (), only=only or ()))
+    typer.echo(text.encode(), nl=False)  # YAML is UTF-8 in every locale

@@ -13,7 +13,7 @@ from barnabas.client.admin import QuotaEntity
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.operations.declared import subjects
 from barnabas.operations.declared.declaration import Declaration
-from barnabas.operations.declared.observing import observe
+from barnabas.operations.declared.observing import observe, with_claims
 from barnabas.operations.declared.planning import ApplyPlan, PlanLine, plan_changes
 from barnabas.operations.declared.platform import Platform, registry_of, workers_of
 from barnabas.operations.declared.reading import read_declaration
@@ -49,7 +49,7 @@ async def plan_apply(
 
     `delete`: remove what is in the scope but not in the file. `reset_secrets`: send secrets even if they seem right.
     """
-    state = await observe(platform, declaration, declaration.sections)
+    state = await with_claims(platform, declaration, await observe(platform, declaration, declaration.sections))
     plan = plan_changes(declaration, state, delete=delete, reset_secrets=reset_secrets)
     admin, steps = platform.admin, plan.steps
     for version in steps.versions:

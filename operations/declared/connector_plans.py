@@ -51,6 +51,17 @@ def plan_connector(wanted: WantedConnector, real: RealConnector | None, *, reset
     return ConnectorPlan(config if changes else None, False, action, lines)
 
 
+def is_sink(config: Mapping[str, str]) -> bool:
+    """Some sources have `topics` too, such as MirrorMaker's."""
+    return ("topics" in config or "topics.regex" in config) and "Source" not in config.get("connector.class", "")
+
+
+def named_topics(config: Mapping[str, str]) -> set[str]:
+    """A worker does not track a dead-letter topic, or one for the history of a database's schema."""
+    lists = (value for key, value in config.items() if f".{key}".endswith((".topic", ".topics", ".topic.name")))
+    return {name.strip() for each in lists for name in each.split(",")}
+
+
 def with_digest(config: Mapping[str, str]) -> dict[str, str]:
     text = json.dumps(sorted(config.items())).encode()
     return {**config, DIGEST: hashlib.scrypt(text, salt=config["name"].encode(), n=1 << 14, r=8, p=1, dklen=8).hex()}

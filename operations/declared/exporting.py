@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import astuple
+from dataclasses import astuple, dataclass
 from typing import Any, Final
 
 from barnabas.client.errors import BrokerError
 from barnabas.client.schemas.schema import Schema
 from barnabas.operations.access.acls import without_effect
+from barnabas.operations.declared.claims import status_topics
 from barnabas.operations.declared.connector_plans import DIGEST
 from barnabas.operations.declared.declaration import DEFAULT_LEVEL, SECTIONS
 from barnabas.operations.declared.guards import reason_vital
@@ -26,15 +28,17 @@ from barnabas.operations.declared.scope import (
     is_internal_subject,
     is_internal_topic,
     owner_of,
+    qualified,
 )
 from barnabas.operations.declared.topic_plans import THROTTLES
 from barnabas.operations.declared.topics import mirror_copies, observe_topics
 from barnabas.operations.declared.user_plans import MECHANISM
 from barnabas.operations.declared.yaml_nodes import escaped, yaml_text
-from barnabas.operations.errors import InvalidInput
+from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.schemas.subjects import level_in_effect, own_level
 from barnabas.operations.schemas.texts import readable
 from barnabas.protocol.acls import ANYTHING, Acl, AclPattern, text_of
+from barnabas.protocol.errors import ErrorCode
 
 Tree = dict[str, Any]
 
@@ -51,20 +55,37 @@ async def export_yaml(platform: Platform, *, scope: Sequence[str] = (), only: Co
     export = _Export(platform, Scope([checked_pattern(each) for each in scope]))
     writers = (export.topics, export.users, export.quotas, export.schemas, export.connectors)
     lacks = {"schemas": platform.registry is None, "connectors": platform.connect is None}
-    parts = [yaml_text({"scope": list(scope)})] if scope else []
+    trees: list[Tree] = [{"scope": list(map(escaped, scope))}] if scope else []
     for section, write in zip(SECTIONS, writers, strict=True):
         if not only and lacks.get(section):
             export.left_out.append(f"{section}, because the address of their service is not known")
         elif not only or section in only:
-            parts.append(yaml_text({section: await write()}))
+            try:
+                trees.append({section: await write()})
+            except BrokerError as error:
+                if error.code != ErrorCode.CLUSTER_AUTHORIZATION_FAILED or only:
+                    raise
+                raise OperationError(f"you may not see the {section}; choose other sections with --only") from None
     comments = "".join(f"# Left out: {ascii(each)[1:-1]}\n" for each in export.left_out)
-    return "\n".join(filter(None, [*parts, comments]))
+    return "\n".join(filter(None, [*map(yaml_text, trees), comments]))
+
+
+@dataclass(frozen=True, slots=True)
+class _Variable:
+    """Secrets such as those of `a.b` and `a-b` all get a suffix, so that a new one never takes an old one's value."""
+
+    name: str
+    suffix: str
+    counts: Counter[str]
+
+    def __str__(self) -> str:
+        return f"${{env:{self.name}{self.suffix * (self.counts[self.name] > 1)}|keep}}"
 
 
 class _Export:
     def __init__(self, platform: Platform, scope: Scope) -> None:
         self._platform, self._admits = platform, scope.admits
-        self._variables: Final[set[str]] = set()
+        self._variables: Final = Counter[str]()
         self.left_out: Final[list[str]] = []
 
     async def topics(self) -> Tree:
@@ -72,6 +93,7 @@ class _Export:
         every, copies = {each.name for each in await admin.list_topics()}, await mirror_copies(admin)
         names = set(filter(self._admits, every))
         foreign = {name for name in names if name in copies or is_internal_topic(name, every)}
+        foreign |= await status_topics(admin, names - foreign)
         self.left_out.extend(
             f"the {'mirrored' if name in copies else 'internal'} topic {name}"
             for name in sorted(foreign)
@@ -93,7 +115,7 @@ class _Export:
             if self._admits(name):
                 mechanisms = [] if reason_vital(name, access) else sorted(user.passwords)
                 found[name] = _some(
-                    password=mechanisms and self._variable(name, "password"),
+                    password=mechanisms and self._variable("user", name, "password"),
                     mechanisms=mechanisms != [MECHANISM] and mechanisms,
                     quotas=_limits(user.quotas),
                     acls=self._rules(user.acls or ()),
@@ -124,7 +146,7 @@ class _Export:
             is_transitive = len(own) > 2 and (await level_in_effect(registry, name)).endswith("TRANSITIVE")
             for index, number in enumerate(own):
                 schema = (await registry.version(name, number)).schema
-                versions.append(_version(schema, numbers))
+                versions.append(_version(name, schema, numbers))
                 for earlier in own[:index] if is_transitive else own[:index][-1:]:
                     if not (await registry.check(name, schema, version=earlier)).is_compatible:
                         versions[-1]["checked"], level = "false", level or DEFAULT_LEVEL
@@ -138,19 +160,18 @@ class _Export:
             if self._admits(name):
                 secrets = await workers.secret_names(real.config)
                 config = {
-                    key: self._variable(name, key) if key in secrets else escaped(value)
+                    key: self._variable("connector", name, key) if key in secrets else escaped(value)
                     for key, value in sorted(real.config.items())
                     if key not in ("name", DIGEST)
                 }
                 found[name] = _some(state=real.state in ("paused", "stopped") and real.state, config=config)
         return found
 
-    def _variable(self, owner: str, setting: str) -> str:
+    def _variable(self, kind: str, owner: str, setting: str) -> _Variable:
         name = re.sub("[^A-Z0-9]+|^(?=[0-9])", "_", f"{owner}_{setting}".upper())
-        while name in self._variables:
-            name += "_"
-        self._variables.add(name)
-        return f"${{env:{name}|keep}}"
+        self._variables[name] += 1
+        digest = hashlib.sha256(json.dumps([kind, owner, setting]).encode()).hexdigest()
+        return _Variable(name, f"_{digest[:8].upper()}", self._variables)
 
     def _rules(self, acls: Iterable[Acl]) -> list[Tree]:
         operations = defaultdict[tuple[str, str, str, AclPattern, str], list[str]](list)
@@ -177,11 +198,11 @@ def _limits(limits: Mapping[str, float]) -> Tree:
     return {name: int(value) if value == int(value) else value for name, value in sorted(limits.items())}
 
 
-def _version(schema: Schema, numbers: Mapping[str, list[int]]) -> Tree:
+def _version(subject: str, schema: Schema, numbers: Mapping[str, list[int]]) -> Tree:
     """A reference names an entry of the file where it can, because another registry may give other numbers."""
     references = []
     for each in schema.references:
-        own = numbers.get(each.subject, [])
+        own = numbers.get(qualified(each.subject, subject), [])
         place = {"entry": own.index(each.version) + 1} if each.version in own else {"version": each.version}
         references.append({"name": escaped(each.name), "subject": escaped(each.subject), **place})
     contract = {"metadata": schema.metadata, "rule-set": schema.rule_set}

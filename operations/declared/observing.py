@@ -9,8 +9,11 @@ from barnabas.client.admin import Admin, QuotaEntity
 from barnabas.client.admin.one_by_one import for_each
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.operations.access.acls import authorizer_of
+from barnabas.operations.declared.claims import observe_claims
+from barnabas.operations.declared.connector_plans import is_sink, named_topics
 from barnabas.operations.declared.declaration import MASK, Declaration
 from barnabas.operations.declared.platform import Platform, caller_of, can_log_in, registry_of, workers_of
+from barnabas.operations.declared.scope import is_internal_topic, topic_of
 from barnabas.operations.declared.state import RealAccess, State
 from barnabas.operations.declared.subjects import observe_schemas
 from barnabas.operations.declared.topics import mirror_copies, observe_topics
@@ -35,6 +38,28 @@ async def observe(platform: Platform, wanted: Declaration, sections: Collection[
     if "connectors" in sections:
         state = replace(state, connectors=await workers_of(platform).observe())
     return state
+
+
+async def with_claims(platform: Platform, wanted: Declaration, state: State) -> State:
+    """Adds what keeps topics and their subjects from being deleted. It asks nothing if there is nothing to delete."""
+    admin, every = platform.admin, state.topic_names
+    candidates = set(map(topic_of, state.schemas.others))
+    if "topics" in wanted.sections:
+        candidates.update(name for name in every if name in wanted.scope and name not in wanted.topics)
+    elif candidates:
+        every = {each.name for each in await admin.list_topics()}
+        state = replace(state, copies=await mirror_copies(admin))
+    if not (candidates := {name for name in candidates if name in every and not is_internal_topic(name, every)}):
+        return state
+    claims = await observe_claims(admin, every, candidates)
+    reasons = dict(claims.reasons)
+    staying = {name: each.config for name, each in state.connectors.items() if name not in wanted.scope}
+    for name, config in (staying | {name: each.config for name, each in wanted.connectors.items()}).items():
+        topics = named_topics(config)
+        if name in state.connectors and not is_sink(config):
+            topics.update(await workers_of(platform).used_topics(name))
+        reasons |= dict.fromkeys(topics, f"the connector {name} uses it")
+    return replace(state, claims=replace(claims, reasons=reasons))
 
 
 async def observe_quotas(admin: Admin) -> dict[QuotaEntity, dict[str, float]]:

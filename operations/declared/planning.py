@@ -10,7 +10,7 @@ from barnabas.client.admin import QuotaEntity
 from barnabas.operations.declared import guards
 from barnabas.operations.declared.connector_plans import ConnectorPlan, plan_connector
 from barnabas.operations.declared.declaration import DEFAULT_LEVEL, MASK, Declaration, WantedVersion
-from barnabas.operations.declared.scope import is_internal_subject, is_internal_topic, owner_of
+from barnabas.operations.declared.scope import is_internal_subject, is_internal_topic, owner_of, qualified, topic_of
 from barnabas.operations.declared.state import State
 from barnabas.operations.declared.topic_plans import TopicPlan, plan_found
 from barnabas.operations.declared.user_plans import (
@@ -94,15 +94,19 @@ class _Planner:
             whole = plan_found(wanted, state.topics.get(name))
             mild = replace(whole, config=_without_removals(whole.config))
             self._change("topic", name, _topic_lines(mild), whole.refusals)
-            removals = [f"remove {key}" for key in whole.config if key not in mild.config]
+            before = whole.real.config if whole.real else {}
+            removals = [f"remove {key} (was {before[key]})" for key in whole.config if key not in mild.config]
             chosen = whole if self._remove("topic", name, removals, self._topic_guard(name)) else mild
             if any(chosen.changes()):
                 self._steps.topics.append(chosen)
                 if name in state.copies:
                     self._change("topic", name, (), [f"the mirror link {state.copies[name]} copies it"])
         for name in self._others("topics", state.topic_names, self._wanted.topics):
-            if self._remove("topic", name, ["delete the topic and its records"], self._topic_guard(name)):
+            guard = self._topic_guard(name) or state.claims.reasons.get(name)
+            if self._remove("topic", name, ["delete the topic and its records"], guard):
                 self._steps.old_topics.append(name)
+        for name in state.claims.unread if self._steps.old_topics or self._steps.old_subjects else ():
+            self._note("topic", name, "you may not read it, so the plan may delete what SQL uses")
 
     def users(self) -> None:
         access = self._state.access
@@ -173,7 +177,9 @@ class _Planner:
     def _old_subjects(self) -> None:
         """A subject can go only after all that refer to it."""
         users = self._state.schemas.others
-        needed = {each.subject for version in self._wanted.versions for each in version.references}
+        needed = {qualified(each.subject, new.subject) for new in self._wanted.versions for each in new.references}
+        kept = {name: reason for name in users if (reason := self._subject_guard(name))}
+        needed.update(kept)
         left = [name for name in self._others("schemas", users, self._wanted.subjects) if not is_internal_subject(name)]
         gone: set[str] = set()
         while free := [name for name in left if name not in needed and gone >= {*users[name]} - {name}]:
@@ -181,7 +187,14 @@ class _Planner:
             gone.update(free)
             left = [name for name in left if name not in gone]
         for name in left:
-            self._remove("schema", name, ["delete the subject"], "other schemas refer to it")
+            self._remove("schema", name, ["delete the subject"], kept.get(name, "other schemas refer to it"))
+
+    def _subject_guard(self, name: str) -> str | None:
+        if self._wanted.scope.ignores(topic := topic_of(name)):
+            return "the file ignores its topic"
+        if link := self._state.copies.get(topic):
+            return f"the mirror link {link} copies its topic"
+        return self._state.claims.reasons.get(topic)
 
     def _with_password(self, plan: UserPlan, real: RealUser) -> UserPlan:
         """A new password replaces the old one in every mechanism.
@@ -227,6 +240,10 @@ class _Planner:
     def _remove(self, kind: str, name: object, removals: Collection[str], guard: str | None = None) -> bool:
         """Whether the removals are part of the plan. Every deletion passes here."""
         plan = self.plan
+        is_undeclared = (kind, str(name)) not in self._wanted.places
+        if plan.delete and is_undeclared and not guard and (entry := self._wanted.scope.meant_to_ignore(str(name))):
+            advice = f"it would delete the {kind} {name}; write a list of names and prefixes, such as [a, b*]"
+            self._change("ignore", entry, (), [advice])
         if guard is None:
             (plan.changes if plan.delete else plan.withheld).extend(plan.lines(kind, name, removals, deletes=True))
         elif removals and plan.delete:

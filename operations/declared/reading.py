@@ -23,7 +23,7 @@ from barnabas.operations.declared.declaration import (
     WantedReference,
     WantedVersion,
 )
-from barnabas.operations.declared.scope import DEFAULT, SERVICE_USERS, Scope, checked_pattern, owner_of
+from barnabas.operations.declared.scope import DEFAULT, SERVICE_USERS, Scope, checked_pattern, owner_of, qualified
 from barnabas.operations.declared.topic_plans import WantedTopic, reason_undeclarable
 from barnabas.operations.declared.user_plans import MECHANISMS, WantedUser
 from barnabas.operations.declared.yaml_nodes import PLACEHOLDER, Node, Source
@@ -62,8 +62,8 @@ class _Reader:
     def __init__(self, root: Node) -> None:
         self._source: Final = root.source
         self._top: Final = root.fields("scope", "ignore", *SECTIONS, *(k for k in root.entries() if k.startswith("x-")))
-        self._scope: Final = Scope([*self._patterns("scope")], [*self._patterns("ignore")])
         self._places: Final[dict[tuple[str, str], str]] = {}
+        self._scope: Final = Scope([*self._patterns("scope")], [*self._patterns("ignore")])
 
     def declaration(self) -> Declaration:
         topics, users, quotas = self._each("topic", _topic), self._each("user", self._user), self._quotas()
@@ -85,6 +85,7 @@ class _Reader:
         for node in _items(self._top, key):
             with node.noting():
                 yield checked_pattern(node.text())
+                self._places[key, node.text()] = node.place
 
     def _each(self, kind: str, read: Callable[[Node], T]) -> dict[str, T]:
         found = {}
@@ -111,7 +112,10 @@ class _Reader:
         acls: set[Acl] = set()
         for rule in _items(fields, "acls"):
             with rule.noting():
-                acls.update(_acls(rule, f"User:{node.key}"))
+                acls.update(own := list(_acls(rule, f"User:{node.key}")))
+                for acl in own:
+                    if acl.permission == AclPermission.DENY and not self._scope.admits(node.key):
+                        self._admit(rule, acl.name + "*" * (acl.pattern == AclPattern.PREFIXED))
         if password := fields.get("password"):
             if not (found := PLACEHOLDER.fullmatch(password.literal())) or found["escape"]:
                 raise password.wrong("a password does not belong in this file; write ${env:NAME} or ${file:PATH}")
@@ -146,7 +150,7 @@ class _Reader:
 
     def _in_order(self, subjects: Mapping[str, list[WantedVersion]]) -> list[WantedVersion]:
         def pinned(reference: WantedReference, user: str) -> WantedReference:
-            count = len(subjects.get(reference.subject, ()))
+            count = len(subjects.get(qualified(reference.subject, user), ()))
             if (reference.entry or 0) > count:
                 self._note(user, f"the file has no entry {reference.entry} of {reference.subject}")
             return reference if reference.version or reference.entry else replace(reference, entry=count or None)
@@ -155,9 +159,9 @@ class _Reader:
         for version in (version for each in subjects.values() for version in each):
             references = [pinned(each, version.subject) for each in version.references]
             needs = [
-                (each.subject, each.entry or min(each.version or 0, len(subjects.get(each.subject, ()))))
+                (target, each.entry or min(each.version or 0, len(subjects.get(target, ()))))
                 for each in references
-                if each.entry or each.subject != version.subject
+                if (target := qualified(each.subject, version.subject)) != version.subject or each.entry
             ]
             sorter.add((version.subject, version.entry), (version.subject, version.entry - 1), *needs)
             versions[version.subject, version.entry] = replace(version, references=references)
@@ -242,9 +246,9 @@ def _acls(node: Node, principal: str) -> Iterator[Acl]:
 
 
 def _subject(node: Node) -> tuple[str | None, list[WantedVersion]]:
-    if _one_of(node, "file", "text", "versions").key == "versions":
+    if node.entries().keys() == {"compatibility"} or _one_of(node, "file", "text", "versions").key == "versions":
         fields = node.fields("compatibility", "versions")
-        parts = [(each, each.fields(*_OF_A_VERSION)) for each in fields["versions"].items()]
+        parts = [(each, each.fields(*_OF_A_VERSION)) for each in _items(fields, "versions")]
     else:
         fields = node.fields("compatibility", *_OF_A_VERSION)
         parts = [(node, fields)]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from typing import Final
 
 from barnabas.client.admin import QuotaEntity
@@ -16,6 +17,7 @@ SERVICE_USERS: Final = "barnabas-"
 _OF_SERVICES: Final = re.compile(r"_.*|connect-(configs|offsets|status)|mm2-.*\.internal|.*\.checkpoints\.internal")
 _OF_CONNECT: Final = (("config", "configs"), ("offset", "offsets"), ("status", "statuses"))
 _OF_STREAMS: Final = ("-changelog", "-repartition")
+_CONTEXT: Final = re.compile(r":\.[^:]*:")
 _STEM: Final = re.compile(r"(.*[._-])(?:configs?|offsets?|status(?:es)?)")
 
 
@@ -32,6 +34,18 @@ class Scope:
     def admits(self, name: str) -> bool:
         """Whether a file may declare this name. A file without a scope owns just what it declares."""
         return _matches(self.patterns or ["*"], name) and not _matches(self.ignored, name)
+
+    def ignores(self, name: str) -> bool:
+        return _matches(self.ignored, name)
+
+    def meant_to_ignore(self, name: str) -> str | None:
+        """The entry that would fit as a list without brackets, as a shell's pattern, or as a regular expression."""
+        for entry in self.ignored:
+            for part in [entry] if "=" in entry else re.split(r"[,;|\s]+", entry):  # `CN=a,O=b` is one name
+                glob = re.sub(r"(?<!\\)\.[*+]", "*", part) if re.search(r"[\\^$+]", part) else part
+                if fnmatchcase(name, glob.replace("\\", "").strip("^$()")):
+                    return entry
+        return None
 
     def singles_out(self, name: str) -> bool:
         return _matches([each for each in self.patterns if each != "*"], name)
@@ -62,11 +76,21 @@ def is_internal_topic(name: str, topics: Collection[str]) -> bool:
         application = name.removesuffix("status")
         if any(each.startswith(application) and each.endswith(_OF_STREAMS) for each in topics):
             return True
-    return is_service_topic(name, topics) or name.endswith(_OF_STREAMS)
+    return is_service_topic(name, topics) or name.endswith((*_OF_STREAMS, "ksql_processing_log"))
 
 
 def is_internal_subject(name: str) -> bool:
-    return is_internal_topic(re.sub("-(key|value)$", "", name), ())
+    return is_internal_topic(topic_of(name), ())
+
+
+def topic_of(subject: str) -> str:
+    return re.sub("-(key|value)$", "", subject)
+
+
+def qualified(subject: str, referrer: str) -> str:
+    """A reference that names no context means that of the subject which has it."""
+    context = _CONTEXT.match(referrer)
+    return (context[0] + subject if context and not _CONTEXT.match(subject) else subject).removeprefix(":.:")
 
 
 def _matches(patterns: Sequence[str], name: str) -> bool:

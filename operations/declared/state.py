@@ -41,11 +41,20 @@ class RealConnector:
 
 
 @dataclass(frozen=True, slots=True)
+class Claims:
+    """`reasons` says why a program needs a topic. `unread` has SQL's command topics that the caller may not read."""
+
+    reasons: Mapping[str, str] = field(default_factory=dict)
+    unread: Collection[str] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class State:
     topic_names: Collection[str] = ()
     topics: Mapping[str, RealTopic | BrokerError] = field(default_factory=dict)
     copies: Mapping[str, str] = field(default_factory=dict)
     """The mirror link of each topic that is a copy."""
+    claims: Claims = field(default_factory=Claims)
     access: RealAccess = field(default_factory=RealAccess)
     quotas: Mapping[QuotaEntity, Mapping[str, float]] = field(default_factory=dict)
     """Without those of single users."""

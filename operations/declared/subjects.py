@@ -13,6 +13,7 @@ from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import Reference, Schema
 from barnabas.operations.declared.declaration import DEFAULT_LEVEL, Declaration, WantedVersion
 from barnabas.operations.declared.planning import ApplyPlan
+from barnabas.operations.declared.scope import qualified
 from barnabas.operations.declared.state import RealSchemas
 from barnabas.operations.errors import OperationError
 from barnabas.operations.schemas.reasons import read_reasons
@@ -36,16 +37,17 @@ async def observe_schemas(registry: SchemaRegistry, wanted: Declaration) -> Real
             numbers[version.subject, version.entry] = number
     names = await registry.subjects() if wanted.scope.patterns else []
     others = [name for name in names if name in wanted.scope and name not in wanted.subjects]
-    return RealSchemas(latest, levels, numbers, {name: await _users_of(registry, name) for name in others})
+    return RealSchemas(latest, levels, numbers, await _referrers(registry, others, names))
 
 
 async def objections_to(registry: SchemaRegistry, plan: ApplyPlan, version: WantedVersion) -> list[str]:
     """A registry cannot judge a schema by references, versions or a level that it does not have yet."""
     name, real = version.subject, plan.state.schemas
     for each in version.references:
-        is_coming = each.entry or any(new.subject == each.subject for new in plan.steps.versions)
-        if not is_coming and not await _if_found(registry.version(each.subject, each.version or "latest")):
-            return [f"it refers to {each.subject}, version {each.version or 'latest'}, which does not exist"]
+        target = qualified(each.subject, name)
+        is_coming = each.entry or any(new.subject == target for new in plan.steps.versions)
+        if not is_coming and not await _if_found(registry.version(target, each.version or "latest")):
+            return [f"it refers to {target}, version {each.version or 'latest'}, which does not exist"]
     if (schema := await _resolved(registry, version, real.numbers)) is None:
         return []
     try:
@@ -89,10 +91,11 @@ async def _resolved(registry: SchemaRegistry, version: WantedVersion, numbers: N
     """None if the registry lacks a version that it refers to."""
     references = []
     for each in version.references:
+        target = qualified(each.subject, version.subject)
         if each.entry:
-            number = numbers.get((each.subject, each.entry))
+            number = numbers.get((target, each.entry))
         else:
-            found = await _if_found(registry.version(each.subject, each.version or "latest"))
+            found = await _if_found(registry.version(target, each.version or "latest"))
             number = found.version if found else None
         if number is None:
             return None
@@ -108,11 +111,21 @@ async def _number_of(registry: SchemaRegistry, subject: str, schema: Schema) -> 
     return None
 
 
-async def _users_of(registry: SchemaRegistry, subject: str) -> set[str]:
+async def _referrers(registry: SchemaRegistry, subjects: list[str], every: list[str]) -> dict[str, set[str]]:
+    """Each context counts its own ids. So in a registry with contexts, an id does not tell the subject."""
     ids = {
-        each for number in await registry.versions(subject) for each in await registry.referenced_by(subject, number)
+        name: {id for number in await registry.versions(name) for id in await registry.referenced_by(name, number)}
+        for name in subjects
     }
-    return {name for each in ids for name, _ in await registry.uses(each)}
+    if not (any(ids.values()) and any(name.startswith(":.") for name in every)):
+        return {name: {user for id in ids[name] for user, _ in await registry.uses(id)} for name in subjects}
+    found: dict[str, set[str]] = {name: set() for name in subjects}
+    for user in every:
+        for number in await registry.versions(user):
+            references = (await registry.version(user, number)).schema.references
+            for name in found.keys() & {qualified(each.subject, user) for each in references}:
+                found[name].add(user)
+    return found
 
 
 async def _if_found(call: Awaitable[T], also: int | None = None) -> T | None:

@@ -46,6 +46,8 @@ class Source:
             reason = ", ".join(filter(None, (error.context, error.problem)))
             if "alias" in reason or "got '{'" in reason:
                 reason += "; put quotes around a value that begins with *, and around ${...} inside brackets"
+            if (at := text.find("\xa0")) >= 0 and (odd := text.count("\n", 0, at)) <= line:
+                reason += f"; line {odd + 1} has a no-break space"
             raise Mistake(f"{self.path}, line {line + 1}: {reason}") from None
         except yaml.YAMLError as error:
             line = text.count("\n", 0, getattr(error, "position", 0))
@@ -174,6 +176,8 @@ class Node:
             raise self.wrong("|keep must be a whole password, or the whole value of a connector's setting")
         if found["source"] == "env":
             value, lack = self.source.environment.get(name), f"the environment variable {name} is not set, or empty"
+            if value:  # in an ASCII locale, Python leaves UTF-8 undecoded
+                value = value.encode(errors="surrogateescape").decode(errors="surrogateescape")
         else:
             is_spared = found["keep"] and not (self.source.path.parent / name).exists()
             value, lack = None if is_spared else self.file(name).rstrip("\n"), f"the file {name} is empty"
@@ -200,7 +204,8 @@ def yaml_text(document: Mapping[str, Any]) -> str:
             return yaml.SequenceNode(f"{_STANDARD}seq", list(map(node_of, value)), flow_style=is_short)
         text = str(value)
         kind = "int" if re.fullmatch("0|-?[1-9][0-9]*", text) else "bool" if text in ("true", "false") else "str"
-        style = '"' if not text.replace("\n", "").isprintable() else "|" if "\n" in text else None
+        is_fragile = not text.replace("\n", "").isprintable() or f"\n{text}".endswith("\n\n")  # `|+` takes empty lines
+        style = '"' if is_fragile else "|" if "\n" in text else None
         return yaml.ScalarNode(_STANDARD + kind, text, style=style)
 
     return str(yaml.serialize(node_of(document), allow_unicode=True, width=1 << 20))

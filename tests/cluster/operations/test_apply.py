@@ -2,6 +2,8 @@
 
 import json
 import re
+import subprocess
+import sys
 from dataclasses import replace
 
 import pytest
@@ -9,6 +11,11 @@ import trio
 
 from barnabas.cli.arguments import confirmation
 from barnabas.server.settings.properties import parse_properties
+from barnabas.sql.catalog import Change, Source
+from barnabas.sql.engine.commands.records import SECRET_KEY, VERSION, Command, encode
+from barnabas.sql.formats.format import Format
+from barnabas.streams.runtime.topics import _STATUS
+from barnabas.streams.status import TOPOLOGY_KEY
 from barnabas.testing import embedded
 from tests.support.cli.apply_commands import PAGE, Commands, life_of_a_file
 from tests.support.connect.java_worker import distributed_settings
@@ -65,6 +72,46 @@ def test_a_team_needs_rights_only_on_its_own_topics(access, tmp_path):
         ["other"],
     )
     team.apply("topics: {team.c: }", "--check", code=3)
+
+
+def test_the_topics_of_sql_and_streams_stay(access, tmp_path, monkeypatch):
+    def stream(name):
+        return {"change": Change("", Source(name, "STREAM", f"p.{name}", (), Format("KAFKA"), Format("JSON")))}
+
+    def produce(topic, *records):
+        lines = "".join(f"{key.decode()}|{value.decode()}\n" for key, value in records)
+        commands.run("produce", topic, "--key-separator", "|", stdin=lines)
+
+    monkeypatch.setenv("PASSWORD", "s3cret")
+    commands, log = commands_of(access, tmp_path), "_barnabas-sql-p_command_topic"
+    names = [log, "p.cleared", "p.dropped", "p.result", "p.order-status", "p.empty-status", "p.by-hand-status"]
+    topics = {name: {"partitions": 1, "config": {"cleanup.policy": "compact"}} for name in names}
+    topics["p.app-status"] = {"partitions": 1, "config": _STATUS}
+    user = {"password": "${env:PASSWORD}", "acls": {"allow": ["describe", "describe-configs"], "topic": "*"}}
+    commands.apply(json.dumps({"topics": topics, "users": {"viewer": user}}))
+    steps = [stream("cleared"), {"change": Change(""), "clears": True}, stream("dropped"), stream("result")]
+    steps.append({"change": Change("", dropped_source="dropped")})
+    records = [encode(Command(version=VERSION, number=n, id="", token="", sql="", **s)) for n, s in enumerate(steps)]
+    produce(log, (SECRET_KEY, b"s3cret"), *records)
+    produce("p.by-hand-status", (TOPOLOGY_KEY, b"{}"))
+    produce("p.order-status", (b"1", b"paid"))
+
+    text, viewer = (
+        "scope: p.*\ntopics: {}",
+        commands_of(replace(access, username="viewer", password="s3cret"), tmp_path),
+    )
+    assert "may delete what SQL uses" in viewer.apply(text, "--delete", "--dry-run").stdout
+    assert "the internal topic p.app-status" in commands.export("p.*")
+    changes = json.loads(commands.apply(text, "--delete", "--json").stdout)["changes"]
+    assert [each["name"] for each in changes] == ["p.cleared", "p.dropped", "p.empty-status", "p.order-status"]
+
+
+def test_an_export_is_utf8_in_every_locale(access, tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONIOENCODING", "cp1252")
+    commands = commands_of(access, tmp_path)
+    commands.apply("quotas: {client-id: jürgen-Ж, producer_byte_rate: 1MB}")
+    command = [sys.executable, "-m", "barnabas.cli", "export", "--only", "quotas", *commands._options]
+    assert "jürgen-Ж".encode() in subprocess.check_output(command)
 
 
 def test_only_the_plan_that_was_agreed_is_carried_out(access, tmp_path, monkeypatch):

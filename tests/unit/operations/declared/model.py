@@ -79,6 +79,8 @@ class Model(MemoryConnections):
         match method, *path:
             case "GET", "connectors":
                 return {name: self._connector(name) for name in self.connectors}
+            case "GET", "connectors", name, "topics":
+                return {name: {"topics": []}}
             case _, "connector-plugins", *_:
                 return {"configs": []} if body else []
             case "POST", "connectors":

@@ -63,6 +63,7 @@ async def apply(model, declaration, delete=True):
     model.writes = 0
     plan = await plan_apply(model.platform, declaration, delete=delete)
     assert model.writes == 0, "planning wrote"
+    assert not plan.refusals, str(plan.refusals)
     assert await execute_apply(model.platform, plan) == [], "changes are left"
     return model.writes
 
@@ -130,7 +131,7 @@ def test_an_interrupted_run_converges(run, seed):
         (users._finish, "plan.password is None", "True", "no convergence"),
         (planning._Planner._remove, "return plan.delete and", "return", "without being asked"),
         (planning._Planner._remove, " and guard is None", "", "wrong topics"),
-        (scope.Scope.__contains__, "self.ignored", "()", "wrong topics"),
+        (scope.Scope.__contains__, "self.ignored", "()", "would delete the topic foreign"),
         (connector_plans.with_digest, "config.items()", "config", "an old secret"),
         (subjects.register, "version.subject, level)", "version.subject, 'NONE')", "changes are left"),
     ],

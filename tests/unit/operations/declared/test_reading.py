@@ -16,7 +16,9 @@ def read(tmp_path_factory):
 
     def read(text, encoding="utf-8"):
         file.write_bytes(text.encode(encoding))
-        return read_declaration(file, {"SECRET": "s3cret", "EMPTY": "", "ODD": "a: ${env:SECRET}"})
+        return read_declaration(
+            file, {"SECRET": "s3cret", "EMPTY": "", "RAW": "\udcc3\udca4", "ODD": "a: ${env:SECRET}"}
+        )
 
     return read
 
@@ -43,6 +45,10 @@ def test_anchors_in_a_file_from_windows(read, encoding):
     assert (topic.partitions, topic.replicas) == (2, 1)
 
 
+def test_a_variable_is_utf8_in_an_ascii_locale(read):
+    assert read(CONNECTOR + "${env:RAW}").connectors["c"].config["a"] == "ä"
+
+
 def test_aliases_do_not_multiply_the_work(read):
     text = "".join(f"x-{n + 1}: &a{n + 1} {{<<: [*a{n}, *a{n}]}}\n" for n in range(60))
     assert read("x-0: &a0 {partitions: 2}\n" + text + "topics: {t: *a60}").topics["t"].partitions == 2
@@ -63,6 +69,7 @@ def test_aliases_do_not_multiply_the_work(read):
         ("topics:\n a: \x07", "2: .*control"),
         ("topics:\n a: &a {<<: *a}", "2: an anchor contains itself"),
         ("topics:\n a: !include b", "2: .*tag"),
+        ("topics:\n a:\xa0{}\n b: {}", "3: .*line 2 has a no-break space"),
         ("scope: *", "1: .*put quotes"),
         ("scope: a*b", "1: .*neither a name"),
         ("scope: a*\nignore: ab\ntopics:\n ab:\n b:", "4: ab is outside.*\n.*line 5: b is outside"),
