@@ -51,7 +51,7 @@ _CATEGORIES: Final[Mapping[str, str]] = {
     "Z": "lps",
 }
 """The general categories: the letter of a group, alone or with one of these."""
-_ASSIGNED: Final = (range(0x32400), range(0xE0000, 0xE1000))
+_ASSIGNED: Final = (range(0x40000), range(0xE0000, 0xE1000))
 """These ranges have all assigned characters, except those for private use."""
 _CASED: Final = range(0x1EA00)
 """This range has all characters with upper and lower case."""

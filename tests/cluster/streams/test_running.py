@@ -115,7 +115,8 @@ def test_a_restart_reads_no_changelog_but_a_lost_or_damaged_folder_does(barnabas
 
     assert (run_until(1), run_until(2), run_until(3, state_dir=tmp_path / "other")) == (0, 0, 2)
     assert run_until(4) == 1
-    (tmp_path / "shop/0/rocksdb/CURRENT").write_text("nonsense")
+    [file] = (*tmp_path.glob("shop/0/rocksdb/CURRENT"), *tmp_path.glob("shop/0/sqlite/state.db"))
+    file.write_text("nonsense")
     assert run_until(5) == 4
 
 

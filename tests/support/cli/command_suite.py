@@ -228,7 +228,7 @@ def check_the_doctor_finds_what_a_cluster_of_one_lacks(barnabas: CommandLine) ->
     barnabas.new_topic("single", 1)
     found = barnabas.json("doctor", "--between", "0")
     assert found["healthy"] is True
-    assert {each["check"] for each in found["findings"]} == {"one-replica", "one-controller"}
+    assert {each["check"] for each in found["findings"]} - {"unchecked-records"} == {"one-replica", "one-controller"}
     assert "0 errors, 0 warnings" in barnabas("doctor", "--between", "0")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 
 import pytest
 from hypothesis import given, settings
@@ -45,7 +46,14 @@ def decoder(format="auto"):
         (b"[01]", "auto", "text", None),
         (b"tea", "schema", "text", "magic byte"),
         (b"\0\0\0\0\7x", "auto", "hex", "schema 7, but no schema registry is configured"),
-        pytest.param(b"[" * 100_000 + b"]" * 100_000, "auto", "text", "nested too deeply", id="deep"),
+        pytest.param(
+            b"[" * 100_000 + b"]" * 100_000,
+            "auto",
+            "text",
+            "nested too deeply",
+            id="deep",
+            marks=pytest.mark.skipif(sys.version_info >= (3, 14), reason="only the size of the stack limits nesting"),
+        ),
         pytest.param(b"[" + b"0," * 200_000 + b"0]", "auto", "text", "larger than the 300 kB", id="large"),
     ],
 )

@@ -153,6 +153,8 @@ def new_backend(request, tmp_path_factory):
     if request.param == "memory":
         yield MemoryBackend
         return
+    if request.param == "rocksdb":
+        pytest.importorskip("rocksdict")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("barnabas.streams.state.folder.engine", lambda: request.param)
         folder = StateFolder(tmp_path_factory.mktemp("state"), "app")

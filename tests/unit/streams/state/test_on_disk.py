@@ -6,7 +6,6 @@ import subprocess
 import sys
 
 import pytest
-import rocksdict
 
 from barnabas.streams.serdes import PYTHON, TEXT
 from barnabas.streams.state import (
@@ -22,6 +21,8 @@ from barnabas.streams.state.backend import Checkpoint
 from barnabas.streams.state.folder import StateFolder
 from barnabas.streams.state.ordered import Span
 from barnabas.streams.state.store import STALE_AFTER_MS
+
+rocksdict = pytest.importorskip("rocksdict")
 
 
 def opened(folder, budget=None, name="s", partition=0, changelog="first"):

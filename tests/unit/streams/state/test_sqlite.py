@@ -73,6 +73,7 @@ def test_a_full_disk_writes_nothing_and_is_no_damage(tmp_path, file):
 
 
 def test_the_other_engine_starts_empty_and_frees_the_room(tmp_path, file, monkeypatch):
+    pytest.importorskip("rocksdict")
     monkeypatch.setattr(folder, "engine", lambda: "rocksdb")
     with StateFolder(tmp_path, "app") as state:
         assert state.backend("s", 255).checkpoint == Checkpoint()
