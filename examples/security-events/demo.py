@@ -6,11 +6,13 @@ import queue
 import signal
 import sys
 import threading
+import time
 import webbrowser
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, suppress
 from pathlib import Path
 
+import parsers
 from generator import Generator
 from pipeline import Pipeline
 
@@ -22,15 +24,31 @@ Three things are wrong on purpose. Find each in the console, then type its word 
   fix      `dlq.events` grows: teach the parser the names of ports
   replay   after the fix, send the dead letters back
 Ctrl-C stops everything."""
+FOLLOWING = """
+Each alert appears here. Lines that the parser does not understand go to the topic `dlq.events`.
+Ctrl-C stops everything."""
 
 
-def steer(pipeline: Pipeline, feeding: Future[None] | None) -> None:
+def show_alerts(pipeline: Pipeline) -> None:
+    """With a real log, nothing is wrong on purpose."""
+    pipeline.start_streams("address", port_names=True)
+    pipeline.start_workers()
+    shown: set[Path] = set()
+    while True:
+        pipeline.check()
+        for ticket in sorted(set(pipeline.folder.glob("tickets/*.json")) - shown, key=os.path.getmtime):
+            print("alert:", ticket.read_text(), end="", flush=True)
+            shown.add(ticket)
+        time.sleep(1)
+
+
+def steer(pipeline: Pipeline, feeding: Future[None]) -> None:
     key, port_names = "account", False
     streams = pipeline.start_streams(key, port_names)
     pipeline.start_workers(2, TICKET_SECONDS)
     typed: queue.Queue[str] = queue.Queue()
     threading.Thread(target=read_words, args=[typed], daemon=True).start()
-    while feeding is None or not feeding.done():
+    while not feeding.done():
         pipeline.check()
         try:
             word = typed.get(timeout=1)
@@ -54,7 +72,23 @@ def steer(pipeline: Pipeline, feeding: Future[None] | None) -> None:
 def read_words(typed: queue.Queue[str]) -> None:
     with open(0, "rb", buffering=0, closefd=False) as terminal:  # Python cannot end while a thread reads sys.stdin
         for line in terminal:
-            typed.put(line.decode(errors="replace").strip())
+            typed.put(line.decode(errors="replace").strip().lower())
+
+
+def why_unusable(log: Path) -> str | None:
+    """Connect would wait for a missing file, and a file of another kind would seem to have no attacks."""
+    if not log.is_file():
+        return "it is not a regular file" if log.exists() else "there is no such file"
+    with log.open(encoding="utf-8", errors="replace") as file:
+        lines = file.read(65_536).split("\n")
+    first_error = None
+    for number, line in enumerate(lines, 1):
+        try:
+            if parsers.sshd(line):
+                return None
+        except ValueError as error:
+            first_error = first_error or f"line {number}: {error}: {line[:60]!r}"
+    return first_error and f"{first_error}. Give uncompressed UTF-8 text, as `journalctl -o short-iso` writes it"
 
 
 def read_options() -> argparse.Namespace:
@@ -69,8 +103,8 @@ def read_options() -> argparse.Namespace:
     options = parser.parse_args()
     if options.rate < 1:
         parser.error("--rate must be at least 1")
-    if options.sshd_log is not None:
-        options.sshd_log.open().close()  # Connect would wait for a missing file
+    if options.sshd_log is not None and (why := why_unusable(options.sshd_log)):
+        parser.error(f"cannot use {options.sshd_log}: {why}")
     return options
 
 
@@ -82,13 +116,17 @@ def main() -> None:
         pipeline.start(["--controllers", "1", "--brokers", str(options.brokers)])
         url, password = pipeline.addresses["console.url"], (pipeline.secure / "admin.password").read_text().strip()
         print(f"ready: console.url={url}\nLog in as admin, with the password {password}")
-        print("Your browser will warn, because the certificate is the demo's own.", SWITCHES, sep="\n", flush=True)
+        print("Your browser will warn, because the certificate is the demo's own.")
+        print(FOLLOWING if options.sshd_log else SWITCHES, flush=True)
         has_screen = sys.platform == "darwin" or "DISPLAY" in os.environ or "WAYLAND_DISPLAY" in os.environ
         if has_screen and sys.stdout.isatty() and not options.no_browser:
             threading.Thread(target=webbrowser.open, args=[url], daemon=True).start()
         try:
-            feed = (Generator(options.seed), options.rate, ATTACK_EVERY, stop)
-            steer(pipeline, None if options.sshd_log else pool.submit(pipeline.feed.run, *feed))
+            if options.sshd_log:
+                show_alerts(pipeline)
+            else:
+                feed = (Generator(options.seed), options.rate, ATTACK_EVERY, stop)
+                steer(pipeline, pool.submit(pipeline.feed.run, *feed))
         finally:
             stop.set()
 

@@ -25,6 +25,16 @@ class Event:
 
 
 @dataclass(frozen=True)
+class Login:
+    """What a line of sshd says."""
+
+    event: Event
+    connection: str = ""
+    gave_up: bool = False
+    """The connection has ended without a login. Earlier lines may have told of its failures."""
+
+
+@dataclass(frozen=True)
 class Asset:
     """Its key is the host's name."""
 

@@ -40,6 +40,9 @@ class Pipeline:
 
     def start(self, dev_options: Sequence[str] = ()) -> None:
         """Everything but the streams application and the workers."""
+        for path in (self.folder, self._sshd_log):
+            if "," in str(path):
+                raise OSError(f"{path} has a comma, which Connect's list of allowed paths cannot hold")
         self._empty_folder()
         self._start_platform(dev_options)
         variables = {f"{user.upper()}_PASSWORD": password for user, password in self.passwords.items()}

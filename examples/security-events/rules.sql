@@ -10,7 +10,7 @@ CREATE SOURCE STREAM events WITH (kafka_topic='events', value_format='AVRO', tim
 CREATE TABLE failed_logins WITH (kafka_topic='findings.logins', partitions=1) AS
   SELECT address AS attacker, 'failed-logins' AS `rule`, AS_VALUE(address) AS `address`,
          LATEST_BY_OFFSET(host) AS `host`, LATEST_BY_OFFSET(team, false) AS `team`, MAX(time) AS `time`
-  FROM events WINDOW HOPPING (SIZE 2 MINUTES, ADVANCE BY 1 MINUTE, GRACE PERIOD 30 DAYS)
+  FROM events WINDOW HOPPING (SIZE 2 MINUTES, ADVANCE BY 1 MINUTE, GRACE PERIOD 400 DAYS)
   WHERE kind = 'login' AND outcome = 'failure'
   GROUP BY address
   HAVING COUNT(*) >= 5 AND 5 <= ARRAY_MAX(TRANSFORM(TOPK(ROWTIME, 9),
@@ -20,7 +20,7 @@ CREATE TABLE failed_logins WITH (kafka_topic='findings.logins', partitions=1) AS
 CREATE TABLE port_scans WITH (kafka_topic='findings.scans', partitions=1) AS
   SELECT address AS attacker, 'port-scan' AS `rule`, AS_VALUE(address) AS `address`,
          LATEST_BY_OFFSET(host) AS `host`, LATEST_BY_OFFSET(team, false) AS `team`, MAX(time) AS `time`
-  FROM events WINDOW HOPPING (SIZE 2 MINUTES, ADVANCE BY 1 MINUTE, GRACE PERIOD 30 DAYS)
+  FROM events WINDOW HOPPING (SIZE 2 MINUTES, ADVANCE BY 1 MINUTE, GRACE PERIOD 400 DAYS)
   WHERE kind = 'firewall' AND outcome = 'failure'
   GROUP BY address
   HAVING ARRAY_LENGTH(COLLECT_SET(port)) >= 20;

@@ -7,13 +7,14 @@ from typing import TypeVar
 
 import logins
 import parsers
-from model import Alert, Asset, Event
+from model import Alert, Asset, Event, Login
 
 from barnabas.client.schemas import SchemaRegistry
 from barnabas.streams import App, DeadLetterTopic, Processor, Record, WindowStore
 from barnabas.streams.serdes import avro
 
 V = TypeVar("V")
+DAYS_KEPT = 401  # longer than the grace period in rules.sql
 
 
 class FirstOnly(Processor[str, V, str, V]):
@@ -29,8 +30,24 @@ class FirstOnly(Processor[str, V, str, V]):
         self.seen.put(record.key, record.timestamp, True)
 
 
+class CountOnce(Processor[str, Login, str, Event]):
+    """A server that takes only keys logs just the end of a failed login. After a wrong password, the end is no news."""
+
+    failed = WindowStore("connections", retention=DAYS_KEPT * 86_400, key=str, value=bool)
+
+    def process(self, record: Record[str, Login]) -> None:
+        login, event = record.value, record.value.event
+        if event.outcome == "failure":
+            time = round(event.time.timestamp() * 1000)
+            if login.gave_up and any(self.failed.fetch(login.connection, time - 600_000, time)):
+                event = replace(event, outcome="other")
+            else:
+                self.failed.put(login.connection, time, True)
+        self.forward(record.key, event)
+
+
 def normalise(app: App, registry: SchemaRegistry, *, key: str, port_names: bool) -> None:
-    sshd = app.stream("raw.sshd", key=str, value=str).flat_map(parsers.sshd)
+    sshd = app.stream("raw.sshd", key=str, value=str).flat_map(parsers.sshd).process(CountOnce, keeps_keys=True)
     firewall = app.stream("raw.firewall", key=str, value=str).map(
         lambda line: parsers.firewall(line, port_names=port_names)
     )
@@ -62,7 +79,7 @@ def raise_alerts(app: App, registry: SchemaRegistry) -> None:
         guesses.merge(scans)
         .filter(lambda finding: finding is not None)  # a tombstone says that a window no longer meets the rule
         .rekey(lambda finding: f"{finding.rule} {finding.address}")
-        .process(lambda: FirstOnly[Alert]("attacks", 600, days_kept=31), keeps_keys=True)
+        .process(lambda: FirstOnly[Alert]("attacks", 600, days_kept=DAYS_KEPT), keeps_keys=True)
         .to("alerts", value=avro(registry, Alert, use_latest_version=True))
     )
 

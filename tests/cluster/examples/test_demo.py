@@ -24,11 +24,16 @@ def test_the_demo_finds_an_attack_in_an_old_log_and_leaves_nothing_running(tmp_p
     with demo(folder, f"--sshd-log={log}", brokers=1) as (process, _, _), closing(Watched(folder)) as second:
         with pytest.raises(FileExistsError, match="already running"):
             second.start()
-        worked = folder / "logs/responder.log"
-        alert = "rule='failed-logins', address='192.0.2.7', host='gate', team=None"
-        eventually(lambda: worked.exists() and alert in worked.read_text(), "a worker has the alert")
+        eventually(lambda: list(folder.glob("tickets/*.json")), "a worker has opened a ticket")
+        alert = next(line for line in process.stdout if line.startswith("alert: "))
+        assert '"rule": "failed-logins", "address": "192.0.2.7", "host": "gate", "team": null' in alert
         eventually(lambda: len(second.archived()) == 7, "all events are archived", pause=0.5)
-        print("fix", file=process.stdin, flush=True)
-        assert "Restarted stream.py with --key account --port-names.\n" in process.stdout
     assert process.returncode == 0
     assert not is_running(folder / "cluster")
+
+
+def test_a_typed_word_restarts_the_application(tmp_path):
+    with demo(tmp_path, "--rate=1", brokers=1) as (process, _, _):
+        print("Fix", file=process.stdin, flush=True)
+        assert "Restarted stream.py with --key account --port-names.\n" in process.stdout
+    assert process.returncode == 0
