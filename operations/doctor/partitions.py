@@ -105,6 +105,9 @@ def _falling_behind(seen: Examination) -> Iterator[Finding]:
         if lag - earlier < _LEAST_GROWTH:
             continue
         stands = now.committed[group] == before.committed[group]
+        # A healthy group's lag rises and falls between its commits. It has read all that the earlier look saw.
+        if not stands and all(offset >= before.ends.get(place, 0) for place, offset in now.committed[group].items()):
+            continue
         yield Finding(
             Severity.WARNING,
             "growing-lag",

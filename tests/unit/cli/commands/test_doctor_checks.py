@@ -123,6 +123,10 @@ def test_a_group_that_commits_nothing() -> None:
     assert "check that they run and commit" in found.advice
 
 
+def test_a_group_that_is_only_between_two_commits_keeps_up() -> None:
+    assert list(partitions.check(looks({("t", 0): 911}, {("t", 0): 2077}, (1000, 2200)))) == []
+
+
 def test_lag_that_does_not_grow_is_nobodys_concern() -> None:
     assert list(partitions.check(looks({("t", 0): 10}, {("t", 0): 40}, (30, 60)))) == []
     assert list(partitions.check(looks({("t", 0): 10}, {("t", 0): 99}, (30, 60)))) == []
