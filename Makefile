@@ -15,8 +15,9 @@ SIDE_BY_SIDE = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -q -n $(or $(WOR
 .PHONY: simulate-connect simulate-sql simulate-mirror fuzz kubernetes-programs
 .PHONY: run demo test test-long test-proofs proofs lint mutants interop hosts bench format docs messages check clean
 
+# OPTIONS="--base-port 19092" passes options: docs/start/local-cluster.md.
 run: $(VENV)/installed
-	$(BIN)/barnabas dev --console
+	$(BIN)/barnabas dev --console $(OPTIONS)
 
 # The whole platform at work on security events. OPTIONS="--rate 1000" passes options: docs/start/security-events.md.
 demo: $(VENV)/installed-all

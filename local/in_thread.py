@@ -21,7 +21,7 @@ import trio
 from barnabas.broker.process import run_broker
 from barnabas.controller.process import run_controller
 from barnabas.local.errors import EmbeddedError
-from barnabas.local.layout import bucket_settings
+from barnabas.local.layout import bucket_settings, why_unfit
 from barnabas.local.secure.protection import BROKERS, client_listeners
 from barnabas.net.addresses import host_port_text
 from barnabas.net.descriptors import raise_limit
@@ -214,6 +214,8 @@ def embedded(
         is_scratch = is_scratch or directory is None
         if directory is None:
             directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="barnabas-"))
+        if "," in str(directory):
+            raise EmbeddedError(f"{why_unfit(Path(directory))}: choose another directory")
         security = None
         if secure:
             from barnabas.local.secure.files import LocalSecurity  # noqa: PLC0415 - needs the extra `security`

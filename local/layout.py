@@ -134,6 +134,8 @@ class Layout:
             raise LayoutError("--host needs a cluster without --secure, and of at most 50 brokers")
         if self.least_permissions and not self.secure:
             raise LayoutError("--least-permissions needs --secure")
+        if why := why_unfit(self.directory):
+            raise LayoutError(f"{why}: choose another --dir")
         self._check_overrides()
         specs = [self._spec("controller", i) for i in range(self.controllers)]
         specs += [self._spec("broker", i) for i in range(self.brokers)]
@@ -405,6 +407,12 @@ class Layout:
         if self.bucket_url is not None:
             cluster[BUCKET_SETTING] = self.bucket_url
         write_whole(self.cluster_file, json.dumps(cluster, indent=1) + "\n")
+
+
+def why_unfit(path: Path) -> str | None:
+    """Settings such as `log.dirs` are lists in a properties file. A node would read this path as other ones."""
+    sign = next((sign for sign in ",\\\n\r" if sign in str(path)), None)
+    return sign and f"the path {path} has a {sign!r}, which a node's list of folders cannot hold"
 
 
 def _target_of(override: str) -> str | None:

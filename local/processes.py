@@ -15,6 +15,7 @@ import sys
 import traceback
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from itertools import takewhile
 from pathlib import Path
 from typing import Any, Literal
 
@@ -28,7 +29,7 @@ NodeMain = Callable[[NodeSpec, int], int]
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 CRASHED = 70
-LAST_BYTES = 4096
+LAST_BYTES = 16_384
 
 
 @dataclass(slots=True)
@@ -65,7 +66,7 @@ class Node:
                 os.kill(self.pid, number)
 
     def last_words(self) -> str:
-        """The node's last line of output, unless it is a log event. It says why the node failed."""
+        """The node's output after its last log event, which says why it failed. Of a traceback, only the last line."""
         try:
             with self.spec.log_file.open("rb") as log:
                 size = log.seek(0, os.SEEK_END)
@@ -73,7 +74,10 @@ class Node:
                 lines = log.read().decode("utf-8", "replace").strip().splitlines()
         except OSError:
             return ""
-        return lines[-1] if lines and not lines[-1].startswith("{") else ""
+        if size - self.log_start > LAST_BYTES:
+            del lines[:1]  # only its end was read
+        words = list(takewhile(lambda line: not line.startswith("{"), reversed(lines)))[::-1]
+        return words[-1] if any('  File "' in line for line in words) else "\n".join(words)
 
 
 def fork(node: Node, main: NodeMain, shed: Callable[[], None]) -> None:

@@ -85,6 +85,7 @@ class Connect(Service):
 
 
 def _settings(bootstrap: str, listener: str, allowed: Sequence[Path], denied: Sequence[Path]) -> dict[str, str]:
+    """A path with a comma is not allowed, because the worker would take its halves for other folders."""
     return {
         "bootstrap.servers": bootstrap,
         "listeners": listener,
@@ -94,7 +95,7 @@ def _settings(bootstrap: str, listener: str, allowed: Sequence[Path], denied: Se
         "status.storage.partitions": "1",
         "offset.flush.interval.ms": "1000",
         "exactly.once.source.support": "enabled",
-        "barnabas.connect.allowed.paths": ",".join(map(str, allowed)),
+        "barnabas.connect.allowed.paths": ",".join(str(path) for path in allowed if "," not in str(path)),
         "barnabas.connect.denied.paths": ",".join(map(str, [*denied, *_python_environment()])),
     }
 

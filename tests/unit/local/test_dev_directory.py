@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from barnabas.local.layout import make_directory
+import pytest
+
+from barnabas.local.errors import EmbeddedError, LayoutError
+from barnabas.local.layout import Layout, make_directory
+from barnabas.testing import embedded
 
 
 def ignored(directory: Path) -> bool:
@@ -29,3 +33,24 @@ def test_a_project_is_left_alone(tmp_path: Path) -> None:
     own.parent.mkdir()
     own.write_text("data\n")
     assert not ignored(own.parent)
+
+
+@pytest.mark.parametrize("name", ["Acme, Inc", "a\\b", "a\nb"])
+def test_a_path_that_nodes_would_read_as_another_is_refused(tmp_path: Path, name: str) -> None:
+    with pytest.raises(LayoutError, match="choose another --dir"):
+        Layout(tmp_path / name / ".barnabas", 1, 1, 9092)
+
+
+def test_an_embedded_broker_writes_nothing_beside_its_directory(tmp_path: Path) -> None:
+    with pytest.raises(EmbeddedError, match="has a ','"), embedded(directory=tmp_path / "Acme, Inc"):
+        pass
+    assert not list(tmp_path.iterdir())
+
+
+def test_connectors_do_not_get_half_of_a_working_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "Acme, Inc").mkdir()
+    monkeypatch.chdir(tmp_path / "Acme, Inc")
+    layout = Layout(tmp_path / "cluster", 1, 1, 9092, services=("connect",))
+    make_directory(layout.directory)
+    layout.write_service_properties(None)
+    assert "barnabas.connect.allowed.paths=\n" in layout.service_nodes[0].config_file.read_text()

@@ -30,3 +30,18 @@ def test_a_signal_that_comes_at_once_is_not_lost(tmp_path: Path) -> None:
             assert os.waitstatus_to_exitcode(status) == 0
     finally:
         signal.signal(signal.SIGTERM, before)
+
+
+@pytest.mark.parametrize(
+    ("log", "words"),
+    [
+        ('old\n{"event": 1}\na: unknown\nb: unknown\n', "a: unknown\nb: unknown"),
+        ('a: unknown\n{"event": 1}\n', ""),
+        ('Traceback (most recent call last):\n  File "a.py", line 1\nKeyError: 1\n', "KeyError: 1"),
+        pytest.param("{" + "x" * processes.LAST_BYTES + "}\na: unknown\n", "a: unknown", id="long event"),
+    ],
+)
+def test_the_last_words_name_every_mistake(tmp_path: Path, log: str, words: str) -> None:
+    node = processes.Node(NodeSpec(1, "broker", 9092, tmp_path))
+    node.spec.log_file.write_text(log)
+    assert node.last_words() == words
