@@ -347,9 +347,10 @@ class Layout:
             write_whole(self.identity_file, json.dumps(kept) + "\n")
         if kept["shape"] != shape:
             was = kept["shape"]
+            secure = " --secure" if "secure" in was else ", without --secure" if self.secure else ""
             raise LayoutError(
                 f"{self.directory} holds a cluster made with --controllers {was['controllers']} "
-                f"--brokers {was['brokers']} --base-port {was['base_port']}{' --secure' if 'secure' in was else ''}; "
+                f"--brokers {was['brokers']} --base-port {was['base_port']}{secure}; "
                 "use those options, choose another --dir, or start over with --fresh"
             )
         directories = {int(node): parse_uuid(text) for node, text in kept["voters"].items()}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -79,7 +80,7 @@ class ClientAccess:
         return [
             f"clients need: security.protocol=SASL_SSL sasl.mechanism={MECHANISM} username={self.username} "
             f"password={self.password} authority={self.authority}",
-            f"commands need: --command-config {self.authority.with_name(CLIENT_FILE)}",
+            f"commands need: --command-config {shlex.quote(str(self.authority.with_name(CLIENT_FILE)))}",
         ]
 
     @property

@@ -8,6 +8,7 @@ import pytest
 
 from barnabas.local.errors import EmbeddedError, LayoutError
 from barnabas.local.layout import Layout, make_directory
+from barnabas.local.secure.files import LocalSecurity
 from barnabas.testing import embedded
 
 
@@ -54,3 +55,14 @@ def test_connectors_do_not_get_half_of_a_working_directory(tmp_path: Path, monke
     make_directory(layout.directory)
     layout.write_service_properties(None)
     assert "barnabas.connect.allowed.paths=\n" in layout.service_nodes[0].config_file.read_text()
+
+
+def test_the_refusal_names_secure_if_only_that_differs(tmp_path: Path) -> None:
+    Layout(tmp_path, 1, 1, 9092).remember(lambda: bytes(16))
+    with pytest.raises(LayoutError, match="--base-port 9092, without --secure; use those options"):
+        Layout(tmp_path, 1, 1, 9092, secure=True).remember(lambda: bytes(16))
+
+
+def test_the_printed_option_can_be_pasted_into_a_shell(tmp_path: Path) -> None:
+    lines = LocalSecurity(tmp_path / "my project").access("127.0.0.1:9092").lines
+    assert f"commands need: --command-config '{tmp_path}/my project/client.properties'" in lines
