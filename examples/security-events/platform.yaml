@@ -5,6 +5,7 @@ x-by-size: &by-size
   confluent.value.schema.validation: true
   retention.ms: -1
   retention.bytes: 1000000000
+  message.timestamp.after.max.ms: 172800000  # a log may come from a time zone that is ahead
 
 topics:
   raw.sshd: {partitions: 1}

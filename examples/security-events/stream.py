@@ -98,6 +98,7 @@ def main() -> None:
         on_undecodable=broken,
         on_error=broken,
         state_dir="state",
+        topic_configs={"message.timestamp.after.max.ms": "172800000"},  # as in platform.yaml
         **logins.security("streams"),
     )
     registry = logins.registry("streams")

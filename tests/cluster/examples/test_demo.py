@@ -1,6 +1,7 @@
 """The program behind `make demo`, on a log of sshd."""
 
 from contextlib import closing
+from datetime import datetime, timedelta
 
 import pytest
 
@@ -28,6 +29,11 @@ def test_the_demo_finds_an_attack_in_an_old_log_and_leaves_nothing_running(tmp_p
         alert = next(line for line in process.stdout if line.startswith("alert: "))
         assert '"rule": "failed-logins", "address": "192.0.2.7", "host": "gate", "team": null' in alert
         eventually(lambda: len(second.archived()) == 7, "all events are archived", pause=0.5)
+        head = f"{datetime.now() + timedelta(hours=9):%b %d %H:%M:%S} tokyo sshd-session[1]:"
+        with log.open("a") as file:
+            for port in range(5):
+                print(head, f"Connection closed by authenticating user root ::1 port {port} [preauth]", file=file)
+        eventually(lambda: len(list(folder.glob("tickets/*.json"))) == 2, "a zone that is ahead gives a ticket too")
     assert process.returncode == 0
     assert not is_running(folder / "cluster")
 
