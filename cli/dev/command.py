@@ -13,7 +13,6 @@ import typer
 from barnabas.cli import without_typer
 from barnabas.cli.arguments.aliases import Verb
 from barnabas.cli.dev.background import run_on
-from barnabas.cli.terminal.output import show_json
 from barnabas.cli.terminal.wrapping import say
 from barnabas.local import control
 from barnabas.local.control import cluster_of, nodes_of
@@ -147,6 +146,8 @@ def status(
         node["name"] = f"{node['role']}-{node['id']}"
         node["state"] = "not running" if node["pid"] is None else "ready" if is_ready else "not ready"
     if as_json:
+        from barnabas.cli.terminal.output import show_json  # noqa: PLC0415 - 11 ms of each start
+
         show_json({"ready": all(node["state"] == "ready" for node in nodes.values()), **cluster})
         return
     urls = {service.role: cluster.get(service.url_setting) for service in SERVICES.values()}

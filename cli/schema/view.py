@@ -35,7 +35,7 @@ def show_subjects(subjects: Sequence[Subject], *, as_json: bool) -> None:
         show_json(facts)
         return
     if not subjects:
-        say("there is no such subject")
+        say("no subjects were found")
         return
     deleted = any(each.is_deleted for each in subjects)
     rows = [

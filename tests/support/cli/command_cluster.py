@@ -320,6 +320,7 @@ class CommandScenario:
         monkeypatch.setattr("barnabas.operations.doctor.examine.connect", _connect)
         monkeypatch.setattr("barnabas.operations.doctor.examine.is_another_node", _is_another_node)
         stand_in_for_mirrors(monkeypatch)
+        monkeypatch.setattr("barnabas.operations.declared.topics.list_links", _no_links)
 
     def execute(self, line: str) -> list[str]:
         """What a line comes to."""
@@ -365,6 +366,10 @@ async def _survey(_: object, topic: str, **choice: Any) -> DeadLetterSurvey:
     ]
     chosen = tuple(each for each in causes if choice["cause"] in (None, each.cause))
     return DeadLetterSurvey(topic, **choice, spans={}, causes=chosen)
+
+
+async def _no_links(_: object) -> list[Any]:
+    return []
 
 
 async def _is_another_node(*_: object) -> bool:

@@ -113,8 +113,10 @@ LINES = [
     "schema diff s",
     "schema compatibility s",
     "schema delete s",
+    "apply WANTED --yes",
+    "export",
 ]
-"""One for each command, at least. PLAN is a file."""
+"""One for each command, at least. PLAN and WANTED are files."""
 PLAN = '{"partitions": [{"topic": "t", "partition": 0, "replicas": [1]}]}'
 ERRORS: list[tuple[ClientError, str]] = [
     (NoBrokersAvailable([("127.0.0.1:1", "Connection refused")]), "is --bootstrap right?"),
@@ -147,6 +149,8 @@ def test_an_error_is_one_line(
     MemoryConnections(monkeypatch).broken = error[0]
     plan = tmp_path / "plan"
     plan.write_text(PLAN)
+    (wanted := tmp_path / "wanted").write_text("topics: {t: {}}")
+    line = line.replace("WANTED", str(wanted))
     result = run(*line.replace("PLAN", str(plan)).split(), *(["--json"] if as_json else []))
     assert (result.code, result.out) == (1, "")
     [said] = result.err.splitlines()

@@ -6,6 +6,7 @@ import pytest
 
 from barnabas.connect import DataError, Header, Schema, Source, SourceRecord
 from barnabas.connect.converters.json import JsonConverter
+from barnabas.connect.runtime.allowed_paths import AllowedPaths
 from barnabas.connect.runtime.pipeline import Pipeline
 from barnabas.connect.runtime.plan import Reading
 from barnabas.connect.runtime.plugins import Plugins
@@ -66,7 +67,7 @@ def test_a_subclass_that_writes_other_bytes_is_asked_for_each_value():
 def test_a_poll_keeps_its_order_and_only_its_bad_record_fails(bad, tolerance, count):
     config = {"name": "n", "connector.class": "Quiet", "errors.tolerance": tolerance}
     worker = WorkerSettings.parse(dict.fromkeys(("key.converter", "value.converter"), "JsonConverter") | BROKER)
-    pipeline = Pipeline(Reading(config, worker, Plugins({"Quiet": Quiet}), None, trusted=True).plan)
+    pipeline = Pipeline(Reading(config, worker, Plugins({"Quiet": Quiet}), AllowedPaths([]), trusted=True).plan)
     records = [
         SourceRecord("a" if n % 50 else "b", {"id": "x" if n == bad else n}, n, ROW, INT32, (Header("h", n),) * (n % 3))
         for n in range(300)
