@@ -29,6 +29,8 @@ _SETUP: Final = """
     CREATE TABLE IF NOT EXISTS state (key BLOB PRIMARY KEY, value BLOB, crc INTEGER) WITHOUT ROWID;
 """
 _SELECT: Final = "SELECT key, value, crc FROM state WHERE"
+_WRITE_VERSION_AT: Final = 18
+_WAL_VERSION: Final = b"\x02"
 _DAMAGE: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_ERROR")
 
 
@@ -44,6 +46,7 @@ class SqliteDatabase:
         self._lock: Final = threading.Lock()
         with self._alone():
             path.mkdir(exist_ok=True)
+            self._check_header(path / "state.db")
             self._sqlite: Final = sqlite3.connect(path / "state.db", check_same_thread=False)
         self._sqlite.text_factory = bytearray  # only a damaged row has text, and it must come as far as `_checked`
         try:
@@ -84,6 +87,17 @@ class SqliteDatabase:
             self._sqlite.executemany("REPLACE INTO state VALUES (?, ?, ?)", kept)
             self._sqlite.executemany("DELETE FROM state WHERE key = ?", [(key,) for key in rows if not rows[key]])
             self._sqlite.executemany("DELETE FROM state WHERE key >= ? AND key < ?", deleted)
+
+    def _check_header(self, file: Path) -> None:
+        """SQLite opens a file with an unknown write version read-only, and reports it like a lack of permission.
+
+        This runs before SQLite opens the file, because closing it would drop SQLite's locks.
+        """
+        if file.exists():
+            with file.open("rb") as data:
+                data.seek(_WRITE_VERSION_AT)
+                if data.read(1) > _WAL_VERSION:
+                    raise self._damage("its header has an unknown write version")
 
     def _checked(self, key: object, value: object, crc: object) -> Row:
         if isinstance(key, bytes) and isinstance(value, bytes) and crc == crc32(value, crc32(key)):
