@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from barnabas.operations.access.acls import without_effect
-from barnabas.protocol.acls import Acl
+from barnabas.protocol.acls import Acl, AclPattern
 
 MECHANISM: Final = "SCRAM-SHA-512"
 MECHANISMS: Final = ("SCRAM-SHA-256", MECHANISM)
@@ -53,8 +53,8 @@ class UserPlan:
 
     def changes(self) -> Iterator[str]:
         """A line for each change."""
-        yield from (f"add the ACL `{acl}`" for acl in self.new_acls)
-        yield from (f"remove the ACL `{acl}`" for acl in self.old_acls)
+        yield from (f"add the ACL `{_as_declared(acl)}`" for acl in self.new_acls)
+        yield from (f"remove the ACL `{_as_declared(acl)}`" for acl in self.old_acls)
         yield from quota_lines(self.quotas)
         yield from (f"remove the password for {mechanism}" for mechanism in self.old_mechanisms)
         if self.password is not None:
@@ -84,3 +84,12 @@ def plan_user(wanted: WantedUser, real: RealUser) -> UserPlan:
         [each for each in sorted(real.passwords) if each != MECHANISM or wanted.password is None],
         wanted.password if wanted.password_is_new or real.passwords.get(MECHANISM) != ITERATIONS else None,
     )
+
+
+def _as_declared(acl: Acl) -> str:
+    """Spells a prefix `shop.*`, as a file does. A name with a star of its own needs its pattern in words."""
+    is_prefix = acl.pattern == AclPattern.PREFIXED
+    text = str(acl).removesuffix("...") if is_prefix else str(acl)
+    if "*" in acl.name and (is_prefix or acl.name != "*"):
+        return f"{text} ({acl.pattern.name.lower()})"
+    return f"{text}*" if is_prefix else text
