@@ -17,19 +17,8 @@ def forms_of(text: str) -> tuple[object, ...]:
     data = text.encode()
     scalars = (text, data, b64encode(data).decode())
     uuid = UUID(bytes=md5(data, usedforsecurity=False).digest(), version=3)
-    numbers = memoryview(data).cast("b").tolist(), as_bits(data), as_scaled_decimals(data)
-    arrays = (*([each] for each in scalars), [str(uuid)], *numbers)
+    arrays = (*([each] for each in scalars), [str(uuid)], memoryview(data).cast("b").tolist())
     return (*scalars, *arrays, {text: text}, msgspec.json.encode({text: text}).decode())
-
-
-def as_bits(data: bytes) -> list[bool]:
-    """For an array of booleans. As 0 and 1 they also fit narrow decimals, and Python finds the two lists equal."""
-    return [bit == "1" for byte in data for bit in f"{byte:08b}"]
-
-
-def as_scaled_decimals(data: bytes) -> list[dict[str, object]]:
-    """For an array of decimals that each have their own scale."""
-    return [{"scale": 0, "value": bytes([byte])} for byte in data]
 
 
 def check_complete(record: SinkRecord, unavailable: Collection[str]) -> None:

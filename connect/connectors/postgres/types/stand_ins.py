@@ -9,9 +9,8 @@ import uuid
 from decimal import ROUND_HALF_UP, Context, Decimal
 from typing import Any, Final
 
-from barnabas.connect.connectors.placeholders import as_bits, as_scaled_decimals
 from barnabas.connect.connectors.postgres.types.codec import Codec, ColumnType
-from barnabas.connect.data import DECIMAL, Schema
+from barnabas.connect.data import Schema
 
 _LITERAL: Final = re.compile(r"'((?:[^']|'')*)'::[^']+|([0-9.]+)|(t)rue|(f)alse")
 _COMPUTED: Final = re.compile(r"\(?[\w.]+\(.*\)|(CURRENT_|LOCAL)(DATE|TIME|TIMESTAMP)$")
@@ -65,11 +64,5 @@ def unavailable_value(placeholder: bytes, kind: ColumnType, schema: Schema) -> A
         return {"string": text, "bytes": placeholder}.get(schema.type)
     if schema.values.type.startswith(("int", "float")) and not schema.values.logical:
         return memoryview(placeholder).cast("b").tolist()
-    if schema.values.type == "boolean":
-        return as_bits(placeholder)
-    if kind.item.name == "numeric" and schema.values.type == "struct":
-        return as_scaled_decimals(placeholder)
-    if schema.values.logical == DECIMAL and (kind.item.name == "money" or 0 <= kind.item.scale < kind.item.precision):
-        return [Decimal(f"{bit:.{schema.values.scale}f}") for bit in as_bits(placeholder)]
     item = unavailable_value(placeholder, kind.item, schema.values)
     return item and [item]
