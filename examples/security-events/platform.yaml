@@ -93,6 +93,8 @@ connectors:
       file: ${env:SSHD_LOG}
       topic: raw.sshd
       exactly.once.support: required
+      transaction.boundary: interval
+      transaction.boundary.interval.ms: 500
       offsets.storage.topic: offsets.sshd
       producer.override.sasl.jaas.config: &sshd >-
         org.apache.kafka.common.security.scram.ScramLoginModule required
@@ -106,6 +108,8 @@ connectors:
       file: ${env:FOLDER}/in/firewall.log
       topic: raw.firewall
       exactly.once.support: required
+      transaction.boundary: interval
+      transaction.boundary.interval.ms: 500
       offsets.storage.topic: offsets.firewall
       producer.override.sasl.jaas.config: &firewall >-
         org.apache.kafka.common.security.scram.ScramLoginModule required

@@ -2,6 +2,7 @@
 -- minute would miss an attack that begins at 11:59:50. The long grace period delays no alert. It lets late events
 -- count, and those of a backlog, an old log or a replay.
 SET 'auto.offset.reset' = 'earliest';
+SET 'ksql.streams.commit.interval.ms' = '500';
 
 CREATE SOURCE STREAM events WITH (kafka_topic='events', value_format='AVRO', timestamp='time');
 

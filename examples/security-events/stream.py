@@ -98,6 +98,7 @@ def main() -> None:
         on_undecodable=broken,
         on_error=broken,
         state_dir="state",
+        commit_interval=0.5,  # the default of 0.1 gives earlier alerts, for more CPU
         topic_configs={"message.timestamp.after.max.ms": "172800000"},  # as in platform.yaml
         **logins.security("streams"),
     )
