@@ -1,5 +1,6 @@
 """Restores into a real cluster, from buckets that the tests write themselves, with a failure at each step."""
 
+import glob
 import itertools
 import shutil
 from functools import partial
@@ -170,7 +171,7 @@ def test_deleting_an_unfinished_topic_removes_its_copies(running, source, target
         copies = f"remote-storage/*/{admin.describe_topics(['given-up'])['given-up'].topic_id}/0/*/*"
         assert list(directory.glob(copies))
         admin.delete_topics(["given-up"])
-    eventually(lambda: not list(directory.glob(copies)))
+    eventually(lambda: not glob.glob(copies, root_dir=directory))  # Path.glob raises if a folder goes meanwhile
 
 
 @pytest.mark.long

@@ -120,7 +120,8 @@ def test_the_rules_find_attacks_anywhere_in_a_minute_and_no_near_miss(tmp_path):
     done = CliRunner().invoke(
         cli, ["sql", "test", "--statements", f"{EXAMPLE}/rules.sql", "--input", f"{tmp_path}/in.json"]
     )
-    assert (done.exit_code, done.stderr) == (0, "")
+    warning = "warning: The property ksql.streams.commit.interval.ms has no effect in a test.\n"
+    assert (done.exit_code, done.stderr) == (0, warning)
     found = [(each["value"]["rule"], each["value"]["address"]) for each in json.loads(done.stdout)["outputs"]]
     assert set(found) == {(each.rule, each.address) for each in generator.planted}
 

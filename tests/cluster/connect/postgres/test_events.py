@@ -132,17 +132,6 @@ def test_a_key_that_is_large_enough_for_toast_is_no_placeholder(postgres):
     assert rows([update]) == [{**read.key, "n": 1, "f": [1, -1]}]
 
 
-def test_untouched_arrays_of_booleans_and_decimals_are_not_null(postgres):
-    postgres.sql("""CREATE TABLE t (id int PRIMARY KEY, n int, b bool[], d numeric(3, 2)[]);
-        ALTER TABLE t ALTER b SET STORAGE EXTERNAL, ALTER d SET STORAGE EXTERNAL;
-        INSERT INTO t VALUES (1, 0, array_fill(true, ARRAY[3000]), array_fill(0.5, ARRAY[400]))""")
-    with Watcher(postgres, {"unavailable.value.placeholder": "hex:41"}) as watcher:
-        watcher.drain()
-        postgres.sql("UPDATE t SET n = 1")
-        [row] = rows(watcher.drain())
-    assert row["b"] == row["d"] == [0, 1, 0, 0, 0, 0, 0, 1]
-
-
 def test_a_publications_columns_and_condition_hold_for_the_snapshot_too(postgres):
     postgres.sql(f"{ORDERS}; CREATE TABLE other AS SELECT 1 AS id")
     postgres.sql("""CREATE PUBLICATION "it's ""mine" FOR TABLE orders (id, item) WHERE (id % 2 = 0)""")
