@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Final, TypeVar
 
 from barnabas.client.admin import Admin, NewTopic
 from barnabas.client.config_kinds import TOPIC
 from barnabas.client.errors import BrokerError
+from barnabas.client.offsets import Place
 from barnabas.operations.cordon import is_cordoned
 from barnabas.operations.declared.results import Result
 from barnabas.operations.declared.topic_plans import RealTopic, TopicPlan, WantedTopic, plan_found, reason_undeclarable
@@ -41,7 +43,7 @@ async def check_topics(admin: Admin, plans: Sequence[TopicPlan]) -> dict[str, Re
     for configs in _batches([(plan.wanted.name, plan.config) for plan in plans if plan.config]):
         for name, error in (await admin.alter_configs(TOPIC, dict(configs), validate_only=True)).items():
             results[name].note(error)
-    if resized := [(plan.wanted.name, plan.real, plan.replicas) for plan in plans if plan.real and plan.replicas]:
+    if resized := [plan for plan in plans if plan.replicas]:
         await _change_replicas(admin, resized, results, validate_only=True)
     return results
 
@@ -61,7 +63,9 @@ async def apply_topics(admin: Admin, plans: Sequence[TopicPlan]) -> dict[str, Re
     for totals in _batches([(name, plan.partitions) for name, plan in changed.items() if plan.partitions]):
         for name, error in (await admin.create_partitions(dict(totals))).items():
             results[name].note(error)
-    if resized := [(name, plan.real, plan.replicas) for name, plan in changed.items() if plan.real and plan.replicas]:
+            if error is not None:
+                changed[name] = replace(changed[name], partitions=None)
+    if resized := [plan for plan in changed.values() if plan.replicas]:
         await _change_replicas(admin, resized, results)
     return results
 
@@ -115,25 +119,28 @@ async def mirror_copies(admin: Admin) -> dict[str, str]:
 
 
 async def _change_replicas(
-    admin: Admin,
-    topics: Sequence[tuple[str, RealTopic, int]],
-    results: Mapping[str, Result],
-    *,
-    validate_only: bool = False,
+    admin: Admin, plans: Sequence[TopicPlan], results: Mapping[str, Result], *, validate_only: bool = False
 ) -> None:
-    moving = {name for name, _ in await admin.list_partition_reassignments()}
+    moves = await admin.list_partition_reassignments()
     live = {each.node.id: each.node.rack for each in (await admin.describe_cluster()).brokers if not each.fenced}
     racks = {broker: rack for broker, rack in live.items() if not await is_cordoned(admin, broker)}
-    for name, real, factor in topics:
-        result = results[name]
-        if name in moving:
-            result.waits.append(MOVING)
-        elif down := {broker for replicas in real.replicas for broker in replicas} - live.keys():
+    for plan in plans:
+        result, current, factor = results[plan.wanted.name], _placed(plan), plan.replicas or 0
+        if targets := {place: moves[place].target for place in current if place in moves}:
+            is_under_way = set(map(len, (current | targets).values())) == {factor}
+            result.waits.append(MOVING if is_under_way else "the replicas can change when their present move has ended")
+        elif down := {broker for replicas in current.values() for broker in replicas} - live.keys():
             result.waits.append(f"the replicas change when broker {min(down)} is back")
         elif factor > len(racks):
             result.refusals.append(f"{factor} replicas need as many brokers, and the cluster can use {len(racks)}")
         elif not validate_only:
-            current = {(name, index): replicas for index, replicas in enumerate(real.replicas)}
             errors = await admin.alter_partition_reassignments(proposed(current, racks, factor))
             result.note(next(filter(None, errors.values()), None))
             result.waits.append(MOVING)
+
+
+def _placed(plan: TopicPlan) -> dict[Place, Sequence[int]]:
+    """The partitions that the plan adds are empty, so it does not matter where they begin."""
+    old = plan.real.replicas if plan.real else ()
+    new = [()] * ((plan.partitions or len(old)) - len(old))
+    return {(plan.wanted.name, index): replicas for index, replicas in enumerate([*old, *new])}
