@@ -19,7 +19,8 @@ _PAUSES: Final = (0.1, 0.3, 1, 2, 4, 8)
 _SECRET_NAME: Final = re.compile(r"(?:credentials?[._-]json|connection[._-]?string|[._-]pass)$", re.IGNORECASE)
 _SECRET_TEXT: Final = re.compile(
     r"PRIVATE KEY-----|https?://[^\s/:@$]+:?@|jdbc:oracle:\w+:[^/@]+/[^@$]|\bBearer [^\s$]"
-    r'|(?:password|secret|token|api[_-]?key)"\s*:\s*"[^"$]|https://hooks\.slack\.com/',
+    r'|(?:password|secret|token|api[_-]?key)"\s*:\s*"[^"$]|https://hooks\.slack\.com/'
+    r'|\b(?:authorization|cookie|[\w-]{0,40}(?:api[_-]?key|token|secret))"?\s*:\s*"?(?!(?:\w+ )?\$\{)[^\s"]',
     re.IGNORECASE,
 )
 """An export goes into git, so it leaves out more than workers mask."""

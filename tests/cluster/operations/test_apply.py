@@ -10,6 +10,8 @@ import pytest
 import trio
 
 from barnabas.cli.arguments import confirmation
+from barnabas.client.blocking import Admin
+from barnabas.connect.declared import Workers
 from barnabas.server.settings.properties import parse_properties
 from barnabas.sql.catalog import Change, Source
 from barnabas.sql.engine.commands.records import SECRET_KEY, VERSION, Command, encode
@@ -21,6 +23,7 @@ from tests.support.cli.apply_commands import PAGE, Commands, life_of_a_file
 from tests.support.connect.java_worker import distributed_settings
 from tests.support.connect.workers import worker_in_thread
 from tests.support.registry.registry_server import registry_in_thread
+from tests.support.waiting import eventually
 
 
 @pytest.fixture(scope="module")
@@ -132,3 +135,38 @@ def test_a_password_that_the_listener_cannot_test_is_not_set_again(tmp_path, mon
         commands.settle(text)
         assert "not compared" in commands.apply(text).stdout
         assert "made 1 change" in commands.apply(text, "--reset-secrets").stdout
+
+
+def test_new_partitions_get_the_new_number_of_replicas(three_by_three, tmp_path):
+    commands = Commands(tmp_path, "--bootstrap", three_by_three.bootstrap)
+    commands.apply("topics: {wider: {partitions: 1, replicas: 1}}")
+    commands.apply("topics: {wider: {partitions: 4, replicas: 2}}")
+    eventually(lambda: re.search(r"partitions: 4\s+replicas: 2", commands.export("wider")), "two replicas of each")
+
+
+def test_replicas_do_not_change_during_another_move(three_by_three, tmp_path):
+    commands = Commands(tmp_path, "--bootstrap", three_by_three.bootstrap)
+    text = "topics: {moved: {partitions: 1, replicas: %d, config: {min.insync.replicas: 1}}}"
+    commands.apply(text % 1)
+    with Admin(three_by_three.bootstrap) as admin:
+        [holder] = admin.describe_topics(["moved"])["moved"].partitions[0].replicas
+        other = next(each for each in three_by_three.brokers if each.id != holder)
+        other.stop()
+        assert admin.alter_partition_reassignments({("moved", 0): [other.id]}) == {("moved", 0): None}
+    assert "when their present move has ended" in commands.apply(text % 3, code=1).stderr
+    commands.apply(text % 1, "--dry-run")
+
+
+@pytest.mark.parametrize(
+    ("value", "is_secret"),
+    [
+        ("Authorization: Basic dTpw", True),
+        ("Accept:text/csv,X-Api-Key:abc123", True),
+        ('{"X-Auth-Token": "abc123"}', True),
+        ("Authorization: Bearer ${env:TOKEN}", False),
+        ("X-Api-Key: ${env:KEY}", False),
+        ("Content-Type: application/json", False),
+    ],
+)
+async def test_an_export_knows_logins_in_headers(value, is_secret):
+    assert bool(await Workers("http://127.0.0.1:1").secret_names({"http.headers": value})) == is_secret
