@@ -10,7 +10,14 @@ from barnabas.client.admin import QuotaEntity
 from barnabas.operations.declared import guards
 from barnabas.operations.declared.connector_plans import ConnectorPlan, plan_connector
 from barnabas.operations.declared.declaration import DEFAULT_LEVEL, MASK, Declaration, WantedVersion
-from barnabas.operations.declared.scope import is_internal_subject, is_internal_topic, owner_of, qualified, topic_of
+from barnabas.operations.declared.scope import (
+    DEFAULT,
+    is_internal_subject,
+    is_internal_topic,
+    owner_of,
+    qualified,
+    topic_of,
+)
 from barnabas.operations.declared.state import State
 from barnabas.operations.declared.topic_plans import TopicPlan, plan_found
 from barnabas.operations.declared.user_plans import (
@@ -117,6 +124,8 @@ class _Planner:
             whole, guard = plan_user(wanted, real), guards.reason_protected(name, access, self._state.topic_names)
             if name in self._wanted.users:
                 whole = self._with_password(whole, real)
+                if wanted.quotas:
+                    self._note_patterns("user", name, name)
             elif guard is None and guards.may_be_node(name, access, self._wanted.scope):
                 guard = "it may be a super user; to delete it, add its name to the scope"
             mild = replace(whole, old_acls=(), old_mechanisms=(), quotas=_without_removals(whole.quotas))
@@ -138,6 +147,8 @@ class _Planner:
             whole = plan_quotas(wanted.get(entity, {}), real.get(entity, {}))
             mild = _without_removals(whole)
             self._change("quota", entity, quota_lines(mild))
+            if entity in wanted:
+                self._note_patterns("quota", entity, entity.user, entity.client_id)
             removals = [f"remove {key}" for key in whole if key not in mild]
             guard = guards.reason_vital(entity.user, self._state.access) if entity.user else None
             if chosen := whole if self._remove("quota", entity, removals, guard) else mild:
@@ -236,6 +247,10 @@ class _Planner:
 
     def _note(self, kind: str, name: object, text: str) -> None:
         self.plan.notes.extend(self.plan.lines(kind, name, [text]))
+
+    def _note_patterns(self, kind: str, name: object, *limited: str | None) -> None:
+        if any(each and "*" in each for each in limited):
+            self._note(kind, name, f"a * is no pattern in a quota; to limit everybody, give a quota to {DEFAULT}")
 
     def _remove(self, kind: str, name: object, removals: Collection[str], guard: str | None = None) -> bool:
         """Whether the removals are part of the plan. Every deletion passes here."""

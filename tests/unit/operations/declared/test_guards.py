@@ -67,3 +67,15 @@ def test_the_caller_is_not_locked_out(plan, users, declared, is_refused):
 def test_a_subject_goes_only_after_all_that_refer_to_it(plan):
     schemas = RealSchemas(others={"a": ["b"], "b": [], "c": ["d"], "d": ["foreign"], "x-changelog-value": []})
     assert plan("scope: '*'\nschemas: {}", schemas=schemas).steps.old_subjects == ["b", "a"]
+
+
+@pytest.mark.parametrize(
+    ("text", "notes"),
+    [
+        ("quotas: {client-id: shop-*, producer_byte_rate: 1}", 1),
+        ("users: {'*': {quotas: {producer_byte_rate: 1}}}", 1),
+        ("users: {'*': {acls: {allow: read, topic: a}}}\nquotas: {user: <default>, producer_byte_rate: 1}", 0),
+    ],
+)
+def test_a_quota_for_a_pattern_gets_a_note(plan, text, notes):
+    assert ["<default>" in each.text for each in plan(text).notes] == [True] * notes
