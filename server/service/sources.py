@@ -57,7 +57,8 @@ class Sources:
         self.ignored: Final[list[str]] = []
         """A line for each variable that is not a setting."""
         entries = _entries(config, self._variables(environment or {}), overrides)
-        encrypts = any(each.name == "security.protocol" and "PLAINTEXT" not in each.text.upper() for each in entries)
+        protocol = {each.name: each.text for each in entries}.get("security.protocol", "PLAINTEXT")
+        encrypts = "PLAINTEXT" not in protocol.upper()
         self._given: Final = {self._own_name(each.name, encrypts=encrypts): each for each in entries}
         self._file: Final = config
         try:

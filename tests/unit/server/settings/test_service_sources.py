@@ -36,3 +36,8 @@ def test_ssl_goes_with_the_security_protocol(prefix, meant):
 def test_a_demand_for_certificates_is_not_lost_between_two_spellings():
     with pytest.raises(SettingsError, match=r"ssl\.client\.auth: "):
         refuse_two_spellings({"listeners.https.ssl.keystore.location": "a", "ssl.client.auth": "required"})
+
+
+def test_only_the_security_protocol_that_counts_takes_ssl_with_it(tmp_path):
+    (file := tmp_path / "file").write_text("security.protocol=SSL\n")
+    assert "ssl.protocol" in Sources(VOCABULARY, file, ["security.protocol=PLAINTEXT", "ssl.protocol=TLS"]).values
