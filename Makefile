@@ -9,7 +9,8 @@ BUILT_FROM := pyproject.toml setup.py protocol/records/_compiled.c
 COMPILE = $(BIN)/python -m compileall -q $(SOURCES)
 
 # pytest keeps what it compiled, though the environment may say no: each run would compile all tests anew.
-SIDE_BY_SIDE = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -q -n $(or $(WORKERS),auto) --no-loadscope-reorder
+SIDE_BY_SIDE = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -q -n $(or $(WORKERS),auto) --no-loadscope-reorder \
+	--max-worker-restart 0 --hung-after $(or $(HUNG),1200)
 
 .PHONY: simulate simulate-restored simulate-upgrades simulate-permissions simulate-clients simulate-streams
 .PHONY: simulate-connect simulate-sql simulate-mirror fuzz kubernetes-programs
@@ -27,6 +28,7 @@ demo: $(VENV)/installed-all
 # test_transactions.py and test_registry_kill.py in tests/cluster, and test_client_transactions.py in tests/interop.
 # EXAMPLES=1000 tries this many random inputs in each property test, instead of 100.
 # WORKERS=n runs this many tests side by side. The default is two more than there are cores, because clusters mostly wait.
+# HUNG=n ends the run if one test takes n seconds, and prints its stacks. The default is 1200, and 0 means never.
 # TESTS=tests/unit/raft runs only these files or folders.
 test: $(VENV)/installed-dev
 	$(SIDE_BY_SIDE) --dist loadfile --tier quick $(or $(TESTS),tests)
@@ -36,6 +38,7 @@ test-long: $(VENV)/installed-dev
 	$(SIDE_BY_SIDE) --dist loadfile --tier long $(or $(TESTS),tests)
 
 # The tests with the marker `proof`.
+test-proofs: HUNG = 0
 test-proofs: $(VENV)/installed-dev
 	$(SIDE_BY_SIDE) --dist loadfile -rs --tier proof $(or $(TESTS),tests)
 
