@@ -14,14 +14,16 @@ SYSLOG = re.compile(
 )
 REPEATED = re.compile(r"message repeated (?P<times>\d{1,3}) times: \[ ?(?P<message>.*)\]")
 # The client chooses the account's name, and may put "from ..." into it. So the last address counts.
+# More of the client's text may follow a colon. sshd cuts names at a colon, so the account ends before that.
 # A client offers its keys one by one, so a refused key is not yet a failed login.
 LOGIN = re.compile(
-    r"(Accepted|Failed(?! publickey)) \S+ for (invalid user )?(?P<account>.*) from (?P<address>\S+) port (?P<port>\d+)"
+    r"(Accepted|Failed(?! publickey)) \S+ for (invalid user )?"
+    r"(?P<account>[^:]*) from (?P<address>\S+) port (?P<port>\d+)"
 )
 GAVE_UP = re.compile(
     r"((Connection (closed|reset) by|Disconnected from|Disconnecting) (authenticating|invalid) user "
     r"|(?P<limit>error: maximum authentication attempts exceeded) for (invalid user )?)"
-    r"(?P<account>.*)(?(limit) from) (?P<address>\S+) port (?P<port>\d+)"
+    r"(?P<account>[^:]*)(?(limit) from) (?P<address>\S+) port (?P<port>\d+)"
 )
 PORT_NAMES = {"ssh": 22, "domain": 53, "https": 443}
 ZONES_APART = timedelta(hours=26)

@@ -39,6 +39,11 @@ def test_the_seed_decides_the_events():
         ("sshd[1]: Connection closed by authenticating user a ::1 port 4 [preauth]", [("failure", "a", "::1")]),
         ("sshd[1]: Disconnected from invalid user a b port 1 ::1 port 4 [preauth]", [("failure", "a b port 1", "::1")]),
         ("sshd[1]: error: maximum authentication attempts exceeded for a from ::1 port 4", [("failure", "a", "::1")]),
+        (
+            "sshd[1]: Disconnecting invalid user a ::1 port 4: Change of username (b ::2 port 1",
+            [("failure", "a", "::1")],
+        ),
+        ("sshd[1]: Accepted publickey for a from ::1 port 4 ssh2: ID b from ::2 port 1", [("success", "a", "::1")]),
         ("sshd[1]: Disconnected from user ada ::1 port 4", [("other", None, None)]),
         ("sshd[1]: Failed publickey for ada from ::1 port 4 ssh2: RSA SHA256:x", [("other", None, None)]),
         ("sudo: sshd[1]: Failed password for root from 192.0.2.1 port 4 ssh2", [("other", None, None)]),
