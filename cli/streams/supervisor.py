@@ -14,7 +14,7 @@ from typing import Final
 import trio
 from msgspec.structs import replace
 
-from barnabas.cli.failures import CommandError
+from barnabas.cli.failures import EXIT_USAGE, CommandError, UsageError
 from barnabas.cli.streams import process
 from barnabas.cli.terminal.wrapping import say
 
@@ -26,14 +26,14 @@ def supervise(launch: process.Launch, count: int) -> None:
     supervisor = _Supervisor()
     trio.run(supervisor.run, [replace(launch, number=number) for number in range(count)])
     if supervisor.failure:
-        raise CommandError(supervisor.failure)
+        raise supervisor.failure
 
 
 class _Supervisor:
     def __init__(self) -> None:
         self._children: Final[set[trio.Process]] = set()
         self._stopping: Final = trio.Event()
-        self.failure = ""
+        self.failure: CommandError | None = None
 
     async def run(self, launches: list[process.Launch]) -> None:
         async with trio.open_nursery() as watching:
@@ -56,7 +56,8 @@ class _Supervisor:
         while not self._stopping.is_set():
             code = await self._run_once(launch)
             if code > 0:
-                self.failure = self.failure or f"process {launch.number} has failed with exit code {code}"
+                kind = UsageError if code == EXIT_USAGE else CommandError  # systemd does not restart after the first
+                self.failure = self.failure or kind(f"process {launch.number} has failed with exit code {code}")
                 self._stopping.set()
             elif not self._stopping.is_set():
                 say(f"barnabas: process {launch.number} has ended by a signal, and starts again", err=True)

@@ -70,6 +70,14 @@ def test_a_wrong_name_is_a_usage_error(barnabas, tmp_path, target, text):
     assert command.returncode == 2
 
 
+@pytest.mark.barnabas(topics={"in": 2, "out": 1})
+def test_a_wrong_setting_is_a_usage_error_in_several_processes_too(barnabas, tmp_path):
+    program = PROGRAM.replace('App("shop")', 'App("shop", query_secret="a secret without a listener")')
+    with start(barnabas, tmp_path, "shop", "--processes", "2", program=program) as command:
+        assert "query_listener" in command.communicate()[1]
+    assert command.returncode == 2
+
+
 @pytest.mark.barnabas(topics={"in": 1, "out": 1})
 def test_a_stop_that_exceeds_close_timeout_is_a_failure(barnabas, tmp_path):
     with Producer(barnabas.bootstrap) as producer:
