@@ -5,9 +5,7 @@
 
 x-node: &node
   image: barnabas
-  build:
-    context: ../..
-    dockerfile: deploy/container/Dockerfile
+  pull_policy: never
   read_only: true
   restart: unless-stopped
 
@@ -41,6 +39,10 @@ x-service: &service
 services:
   node-1:
     <<: *node
+    # Only one service builds the image, because builds side by side collide when they name it.
+    build:
+      context: ../..
+      dockerfile: deploy/container/Dockerfile
     environment:
       <<: *settings
       KAFKA_NODE_ID: 1
