@@ -307,6 +307,7 @@ _WEB: Sequence[Panel] = (
     ("Time until a response, 99th percentile", "s", _slowest("barnabas_web_request_seconds")),
     ("Connections", "none", _each("barnabas_web_connections")),
 )
+_QUERY_STATES = f"max by (query, state) (barnabas_sql_query_state{_OF})"  # each server reports every query
 SERVICES: Mapping[str, Sequence[Panel]] = {
     "connect": (
         ("Tasks", "none", _each("barnabas_connect_task_state", "connector, state")),
@@ -318,7 +319,8 @@ SERVICES: Mapping[str, Sequence[Panel]] = {
         *_WEB,
     ),
     "sql": (
-        ("Persistent queries", "none", _each("barnabas_sql_query_state", "state")),
+        ("Persistent queries", "none", {"{{state}}": f"sum by (state) ({_QUERY_STATES})"}),
+        ("Connections to brokers", "none", _each("barnabas_sql_broker_connections")),
         ("Restarts of queries", "ops", _each("barnabas_sql_query_restarts_total", "query")),
         ("Open queries", "none", _each("barnabas_sql_open_queries", "kind")),
         ("Refused queries", "ops", _each("barnabas_sql_refused_queries_total", "kind")),

@@ -155,8 +155,9 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "The connector {{ $labels.connector }} has waited {{ $value | humanizeDuration }} for another system"}
+      # increase() misses what was counted before the first scrape. So a series that is new and above 0 counts too.
       - alert: BarnabasConnectSkipsRecords
-        expr: sum by (connector) (increase(barnabas_connect_task_record_errors_total[10m])) > 0
+        expr: sum by (connector) ((barnabas_connect_task_record_errors_total unless barnabas_connect_task_record_errors_total offset 10m) or increase(barnabas_connect_task_record_errors_total[10m])) > 0
         labels: {severity: warning}
         annotations: {summary: "The connector {{ $labels.connector }} has given up on {{ $value }} records"}
       - alert: BarnabasConnectWorkerLeft
@@ -175,7 +176,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} keeps answering requests with errors of its own"}
       - alert: BarnabasRegistrySkipsRecords
-        expr: increase(barnabas_registry_records_skipped_total[10m]) > 0
+        expr: ((barnabas_registry_records_skipped_total unless barnabas_registry_records_skipped_total offset 10m) or increase(barnabas_registry_records_skipped_total[10m])) > 0
         labels: {severity: warning}
         annotations: {summary: "The registry {{ $labels.instance }} cannot read some records of its topic"}
       - alert: BarnabasSqlQueryFails
@@ -187,8 +188,13 @@ groups:
         expr: barnabas_sql_degraded > 0
         labels: {severity: critical}
         annotations: {summary: "The SQL server {{ $labels.instance }} cannot follow its command topic"}
+      - alert: BarnabasSqlWithoutBrokers
+        expr: barnabas_sql_broker_connections == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "The SQL server {{ $labels.instance }} reaches no broker, so its queries stand still"}
       - alert: BarnabasStreamsSkipsRecords
-        expr: sum by (instance, query) (increase(barnabas_streams_bad_records_total{reason=~"undecodable|failed"}[10m])) > 0
+        expr: sum by (instance, query) ((barnabas_streams_bad_records_total{reason=~"undecodable|failed"} unless barnabas_streams_bad_records_total offset 10m) or increase(barnabas_streams_bad_records_total{reason=~"undecodable|failed"}[10m])) > 0
         labels: {severity: warning}
         annotations: {summary: "A query or an application on {{ $labels.instance }} cannot process some records"}
       - alert: BarnabasOperatorCannotWatch

@@ -73,6 +73,9 @@ def register(metrics: Metrics, context: Context, routing: Routing) -> None:
     def states() -> dict[tuple[str, ...], float]:
         return {(run.query.plan.id, each): each == run.state for run in runs.values() for each in _STATES}
 
+    def connections() -> int:
+        return sum(each.connections for each in context.own.cluster.statistics().brokers.values())
+
     def of_instances() -> Iterator[Metric | None]:
         for run in list(runs.values()):
             if run.instance is not None:
@@ -83,6 +86,7 @@ def register(metrics: Metrics, context: Context, routing: Routing) -> None:
     gauge, counter, sorts = metrics.gauge, metrics.counter, ("push", "pull")
     gauge("barnabas_sql_commands", "Commands that the server has replayed", lambda: state.next_number)
     gauge("barnabas_sql_degraded", "1 if the command topic cannot be followed", lambda: bool(state.damage))
+    gauge("barnabas_sql_broker_connections", "The server's own connections to brokers", connections)
     gauge("barnabas_sql_query_state", "1 for the state that a persistent query is in", states, ["query", "state"])
     counter(
         "barnabas_sql_query_restarts",

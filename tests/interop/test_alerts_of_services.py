@@ -53,6 +53,6 @@ def test_faults_of_services(tmp_path):
             spoil("_barnabas-sql-strict_command_topic", b"command/99")
         with prometheus.raises("BarnabasServiceDown"):
             server.kill()
-        with prometheus.raises("BarnabasConnectWorkerLeft"):
+        with prometheus.raises("BarnabasConnectWorkerLeft", "BarnabasSqlWithoutBrokers"):
             running.brokers[0].kill()
             prometheus.raises_if_repeated(register, "BarnabasServiceFails")

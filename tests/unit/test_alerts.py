@@ -19,6 +19,8 @@ HEALTHY = {
     'barnabas_operator_failing_watches{instance="o"}': "0",
     'barnabas_operator_resources{kind="Kafka",ready="true"}': "1",
     'barnabas_service_ready{instance="s",role="sql"}': "1",
+    'barnabas_sql_broker_connections{instance="s"}': "2",
+    'barnabas_registry_records_skipped_total{instance="r"}': "7",
     'up{instance="s"}': "1",
     'up{instance="another program"}': "0",
     'barnabas_connect_member{instance="w"}': "1",
@@ -67,6 +69,7 @@ RAISED = {
     "BarnabasOperatorCannotWatch": {'barnabas_operator_failing_watches{instance="o"}': steady("1")},
     "BarnabasResourceNotReady": {'barnabas_operator_resources{kind="Kafka",ready="false"}': steady("1")},
     "BarnabasStreamsSkipsRecords": {'barnabas_streams_bad_records_total{instance="s",reason="failed"}': rising(1)},
+    "BarnabasSqlWithoutBrokers": {'barnabas_sql_broker_connections{instance="s"}': steady("0")},
     "BarnabasSqlDegraded": {'barnabas_sql_degraded{instance="s"}': steady("1")},
     "BarnabasSqlQueryFails": {'barnabas_sql_query_state{query="Q",state="ERROR"}': steady("1")},
     "BarnabasRegistrySkipsRecords": {'barnabas_registry_records_skipped_total{instance="r"}': rising(1)},
@@ -114,7 +117,11 @@ RAISED = {
     "BarnabasHandlerFails": {'barnabas_handler_failures_total{instance="b1"}': rising(1)},
 }
 """The series that raise each alert, in a cluster that is healthy otherwise."""
+JUST_BEGUN = f"_x{MINUTES - 5} 7x5"
 IN_OTHER_WAYS = {
+    "BarnabasStreamsSkipsRecords": {'barnabas_streams_bad_records_total{instance="s",reason="failed"}': JUST_BEGUN},
+    "BarnabasRegistrySkipsRecords": {'barnabas_registry_records_skipped_total{instance="r"}': JUST_BEGUN},
+    "BarnabasConnectSkipsRecords": {'barnabas_connect_task_record_errors_total{connector="c"}': JUST_BEGUN},
     "BarnabasServiceDown": {
         'barnabas_service_ready{instance="s",role="sql"}': "1 stale",
         'up{instance="s"}': steady("0"),
