@@ -110,7 +110,8 @@ def read_options() -> argparse.Namespace:
 
 def main() -> None:
     options, stop = read_options(), threading.Event()
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    for number in signal.SIGINT, signal.SIGTERM:  # a shell's background job begins with SIGINT ignored
+        signal.signal(number, signal.default_int_handler)
     with closing(Pipeline(options.dir, options.base_port, options.sshd_log)) as pipeline, ThreadPoolExecutor() as pool:
         print(f"Starting the platform in {options.dir} ...", flush=True)
         pipeline.start(["--controllers", "1", "--brokers", str(options.brokers)])

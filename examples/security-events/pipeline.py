@@ -68,7 +68,7 @@ class Pipeline:
 
     def check(self) -> None:
         for part in (*self.parts, self._platform):
-            if part is not None and part.poll():
+            if part is not None and part.poll() is not None and (part.returncode or part is self._platform):
                 raise ChildProcessError(f"{part.args!r} has ended with {part.returncode}: see {self.folder}/logs")
 
     def close(self) -> None:
