@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import Final
@@ -43,7 +44,10 @@ class Scope:
         for entry in self.ignored:
             for part in [entry] if "=" in entry else re.split(r"[,;|\s]+", entry):  # `CN=a,O=b` is one name
                 glob = re.sub(r"(?<!\\)\.[*+]", "*", part) if re.search(r"[\\^$+]", part) else part
-                if fnmatchcase(name, glob.replace("\\", "").strip("^$()")):
+                if fnmatchcase(name, glob.replace("\\", "").strip("^$()").removeprefix("-")):
+                    return entry
+            with suppress(re.error):
+                if "(" in entry and re.fullmatch(entry, name):
                     return entry
         return None
 

@@ -79,3 +79,8 @@ def test_a_subject_goes_only_after_all_that_refer_to_it(plan):
 )
 def test_a_quota_for_a_pattern_gets_a_note(plan, text, notes):
     assert ["<default>" in each.text for each in plan(text).notes] == [True] * notes
+
+
+@pytest.mark.parametrize("entry", ["\n  -t.a\n  -t.b", "['t.(a|b)']"])
+def test_a_mistyped_ignore_does_not_let_its_topics_go(plan, entry):
+    assert plan(f"scope: t.*\nignore: {entry}\ntopics: {{}}", topic_names=["t.a"]).refusals
