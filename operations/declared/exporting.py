@@ -143,12 +143,16 @@ class _Export:
         numbers = {name: sorted(await registry.versions(name)) for name in names if not is_internal_subject(name)}
         for name, own in numbers.items():
             versions, level = [], await own_level(registry, name)
+            config = await registry.config(name, in_effect=True)
+            if level and (others := sorted(key for key in config.keys() - {"compatibilityLevel"} if config[key])):
+                self.left_out.append(f"{', '.join(others)} of the subject {name}")
             is_transitive = len(own) > 2 and (await level_in_effect(registry, name)).endswith("TRANSITIVE")
+            is_grouped = bool(config.get("compatibilityGroup"))  # then this registry passes what another would refuse
             for index, number in enumerate(own):
                 schema = (await registry.version(name, number)).schema
                 versions.append(_version(name, schema, numbers))
                 for earlier in own[:index] if is_transitive else own[:index][-1:]:
-                    if not (await registry.check(name, schema, version=earlier)).is_compatible:
+                    if is_grouped or not (await registry.check(name, schema, version=earlier)).is_compatible:
                         versions[-1]["checked"], level = "false", level or DEFAULT_LEVEL
                         break
             found[name] = _some(compatibility=level) | (versions[0] if len(own) == 1 else {"versions": versions})

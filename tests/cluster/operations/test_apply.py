@@ -6,6 +6,7 @@ import subprocess
 import sys
 from dataclasses import replace
 
+import httpx
 import pytest
 import trio
 
@@ -23,7 +24,7 @@ from tests.support.cli.apply_commands import PAGE, Commands, life_of_a_file
 from tests.support.connect.java_worker import distributed_settings
 from tests.support.connect.workers import worker_in_thread
 from tests.support.registry.registry_server import registry_in_thread
-from tests.support.waiting import eventually
+from tests.support.waiting import SECONDS, eventually
 
 
 @pytest.fixture(scope="module")
@@ -170,3 +171,16 @@ def test_replicas_do_not_change_during_another_move(three_by_three, tmp_path):
 )
 async def test_an_export_knows_logins_in_headers(value, is_secret):
     assert bool(await Workers("http://127.0.0.1:1").secret_names({"http.headers": value})) == is_secret
+
+
+def test_an_export_of_a_compatibility_group_applies_to_an_empty_registry(access, tmp_path):
+    with registry_in_thread() as old, registry_in_thread() as new:
+        with httpx.Client(base_url=old, timeout=SECONDS) as client:
+            client.put("config/g", json={"compatibilityGroup": "major", "compatibility": "FULL"}).raise_for_status()
+            for major, kind in ("1", '"int"'), ("2", '"string"'):
+                body = {"schema": kind, "metadata": {"properties": {"major": major}}}
+                client.post("subjects/g/versions", json=body).raise_for_status()
+        text = commands_of(access, tmp_path, "--registry", old).run("export", "--only", "schemas").stdout
+        assert "Left out: compatibilityGroup of the subject g" in text
+        commands_of(access, tmp_path, "--registry", old).apply(text, "--check")
+        assert "entry 2" in commands_of(access, tmp_path, "--registry", new).settle(text)
