@@ -24,5 +24,10 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """The last test's alarm stays set, for a thread that keeps the process from ending."""
     signal.alarm(item.config.getoption("hung_after"))
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_sessionfinish() -> None:
+    """A worker that has ended its tests may wait long for the others."""
+    signal.alarm(0)
