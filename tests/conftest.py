@@ -12,7 +12,12 @@ from hypothesis import HealthCheck, settings
 
 from barnabas.server.settings.provided_values import forget_provided
 
-pytest_plugins = ["tests.support.tiers", "tests.support.watchdog", "tests.support.connect.postgres_server"]
+pytest_plugins = [
+    "tests.support.tiers",
+    "tests.support.costs",
+    "tests.support.watchdog",
+    "tests.support.connect.postgres_server",
+]
 
 # Examples have no deadline, because machines differ in speed. Each run draws new ones.
 settings.register_profile(
