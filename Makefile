@@ -2,8 +2,7 @@
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
-PACKAGES := $(filter-out __pycache__,$(patsubst src/barnabas/%/,%,$(wildcard src/barnabas/*/)))
-SOURCES := $(PACKAGES) tests bench deploy docgen examples setup.py
+SOURCES := src broker client controller protocol tests bench deploy docgen examples setup.py
 BUILT_FROM := pyproject.toml setup.py protocol/records/_compiled.c
 # pip does not compile an editable install. If Python may not write bytecode, each start would then compile everything.
 COMPILE = $(BIN)/python -m compileall -q $(SOURCES)

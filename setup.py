@@ -1,17 +1,27 @@
-"""Builds the one compiled module. All other settings are in pyproject.toml."""
+"""Finds the packages, and builds the one compiled module. All other settings are in pyproject.toml."""
 
 import sysconfig
 
-from setuptools import Extension, setup
+from setuptools import Extension, find_namespace_packages, setup
+
+# src/barnabas links to these folders for type checkers and editors. The build ignores the links, because a zip archive
+# or a checkout on Windows turns them into text files.
+AT_THE_TOP = {f"barnabas.{folder}": folder for folder in ("broker", "client", "controller", "protocol")}
+
+packages = {*find_namespace_packages("src"), *AT_THE_TOP}
+for package, folder in AT_THE_TOP.items():
+    packages.update(f"{package}.{below}" for below in find_namespace_packages(folder))
 
 # A Python without the global interpreter lock has no stable ABI. There the module does not build, and its twin runs.
 has_stable_abi = not sysconfig.get_config_var("Py_GIL_DISABLED")
 
 setup(
+    packages=sorted(packages),
+    package_dir={"": "src", **AT_THE_TOP},
     ext_modules=[
         Extension(
             "barnabas.protocol.records._compiled",
-            ["src/barnabas/protocol/records/_compiled.c"],
+            ["protocol/records/_compiled.c"],
             py_limited_api=True,
             optional=True,  # without a compiler, protocol/records/pure_python.py does the work
         )

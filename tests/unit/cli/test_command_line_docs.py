@@ -97,7 +97,7 @@ def test_options_that_are_spoken_of_exist() -> None:
 
 
 def test_every_check_of_the_doctor_is_named() -> None:
-    folder = Path(__file__).parents[3] / "operations" / "doctor"
+    folder = Path(__file__).parents[3] / "src" / "barnabas" / "operations" / "doctor"
     code = "".join(path.read_text(encoding="utf-8") for path in folder.glob("*.py"))
     named = set(re.findall(r'Severity\.[A-Z]+[^"]*?,\s+f?"([a-z{}]+-[a-z-]+)"', code))
     assert len(named) > 10
