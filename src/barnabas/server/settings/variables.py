@@ -13,8 +13,8 @@ from barnabas.server.settings.properties import parse_properties
 OWN_PREFIX: Final = "BARNABAS_"
 KAFKA_PREFIX: Final = "KAFKA_"
 _CLUSTER_ID: Final = "CLUSTER_ID"
-# The clients of the command line read these, and they may be set where a node is started.
-_CLIENT_VARIABLES: Final = frozenset({"BARNABAS_BOOTSTRAP", "BARNABAS_PROFILE"})
+# The command line and the codec read these, and they may be set where a node is started.
+_NOT_SETTINGS: Final = frozenset({"BARNABAS_BOOTSTRAP", "BARNABAS_PROFILE", "BARNABAS_PURE_PYTHON"})
 _OF_SERVICES: Final = ("BARNABAS_REGISTRY_", "BARNABAS_CONNECT_", "BARNABAS_SQL_", "BARNABAS_CONSOLE_")
 _FOR_SCRIPTS: Final = frozenset(
     {
@@ -64,11 +64,7 @@ def own_variables(environment: Mapping[str, str]) -> Iterator[Variable]:
     """BARNABAS_NODE_ID is node.id, BARNABAS_LOG_LEVEL is barnabas.log.level. No setting's name has an underscore."""
     definitions = node_definitions()
     for variable, text in sorted(environment.items()):
-        if (
-            variable.startswith(OWN_PREFIX)
-            and variable not in _CLIENT_VARIABLES
-            and not variable.startswith(_OF_SERVICES)
-        ):
+        if variable.startswith(OWN_PREFIX) and variable not in _NOT_SETTINGS and not variable.startswith(_OF_SERVICES):
             name = variable.removeprefix(OWN_PREFIX).lower().replace("_", ".")
             own = f"barnabas.{name}"
             yield Variable(own if name not in definitions and own in definitions else name, text, variable)

@@ -60,6 +60,7 @@ def test_variables_that_are_no_settings_do_no_harm() -> None:
         KAFKA_NODE_IDD="1",
         BARNABAS_BOOTSTRAP="kafka:9092",  # for our own commands, as is the next one
         BARNABAS_PROFILE="production",
+        BARNABAS_PURE_PYTHON="1",
     )
     assert not found.given
     assert [reason.partition(":")[0] for reason in found.ignored] == [
