@@ -118,11 +118,6 @@ def _prepare(root: Path, mounts: Sequence[Mount], *, read_only: bool) -> None:
         if read_only and not mounts and name != "mnt/shared/config":
             _mount("-t", "tmpfs", "tmpfs", root / name)
         os.chown(root / name, USER, USER)
-    seen = [Path("/usr"), Path("/dev"), ROOT, Path(sys.base_prefix)]
-    for place in seen:
-        inside = root / place.relative_to("/")
-        inside.mkdir(parents=True, exist_ok=True)
-        _mount("--rbind", place, inside)
     (root / "proc").mkdir()
     _mount("-t", "proc", "proc", root / "proc")
     shutil.copytree(FILES / "etc", root / "etc" / "kafka", symlinks=True)
@@ -139,6 +134,11 @@ def _prepare(root: Path, mounts: Sequence[Mount], *, read_only: bool) -> None:
         if not (inside := root / target[1:]).exists():
             inside.mkdir(parents=True)
         _mount("--bind", "-o", mode, source, inside)
+    # These come last, because the checkout may lie below a mount, such as /tmp.
+    for place in (Path("/usr"), Path("/dev"), ROOT, Path(sys.base_prefix)):
+        inside = root / place.relative_to("/")
+        inside.mkdir(parents=True, exist_ok=True)
+        _mount("--rbind", place, inside)
     if read_only:
         _mount("-o", "remount,ro", root)
 
