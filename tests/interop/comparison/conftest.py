@@ -11,9 +11,12 @@ import pytest
 from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.testing import cluster
+from tests.interop.comparison.judge import RECORDED, Judge
 from tests.interop.comparison.talk import PATIENCE_SECONDS, Side
 from tests.support.kafka import apache_kafka
 
+Sides = tuple[Judge, Side | None]
+"""Apache Kafka, and Barnabas unless it is left out."""
 COORDINATOR_SECONDS = 120.0
 SHARE_COORDINATORS = 3
 SETTINGS = {
@@ -51,23 +54,23 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 @pytest.fixture(scope="session")
-def sides(request: pytest.FixtureRequest) -> Iterator[list[Side]]:
-    """Apache Kafka, and Barnabas unless it is left out."""
-    yield from both_sides(request, SETTINGS)
+def sides(request: pytest.FixtureRequest) -> Iterator[Sides]:
+    yield from both_sides(request, "plain", SETTINGS)
 
 
-def both_sides(request: pytest.FixtureRequest, settings: Mapping[str, str]) -> Iterator[list[Side]]:
-    """Clusters with these settings, unless the options name others."""
+def both_sides(request: pytest.FixtureRequest, name: str, settings: Mapping[str, str]) -> Iterator[Sides]:
+    """Clusters with these settings, unless the options name others. `name` is the folder of Kafka's answers."""
+    kafka, barnabas = (request.config.getoption(option, default=None) for option in ("--kafka", "--barnabas"))
+
+    def ready(side: Side) -> Side:
+        stack.callback(side.close)
+        wait_for_producer_ids(side)
+        wait_for_coordinators(side)
+        return side
+
     with contextlib.ExitStack() as stack:
-        found = [_apache_kafka(stack, request.config.getoption("--kafka", default=None), settings)]
-        barnabas = request.config.getoption("--barnabas", default=None)
-        if barnabas != "none":
-            found.append(_barnabas(stack, barnabas, settings))
-        for side in found:
-            stack.callback(side.close)
-            wait_for_producer_ids(side)
-            wait_for_coordinators(side)
-        yield found
+        judge = Judge(RECORDED / name, settings, lambda: ready(_apache_kafka(stack, kafka, settings)), request.config)
+        yield judge, None if barnabas == "none" else ready(_barnabas(stack, barnabas, settings))
 
 
 def _apache_kafka(stack: contextlib.ExitStack, bootstrap: str | None, settings: Mapping[str, str]) -> Side:

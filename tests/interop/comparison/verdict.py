@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pprint
+import re
 import secrets
 import traceback
 from collections.abc import Iterator
@@ -14,6 +15,7 @@ import pytest
 
 from tests.interop.comparison.answers import without_additions
 from tests.interop.comparison.case import SAID_AT_THE_END, Case
+from tests.interop.comparison.judge import Judge
 from tests.interop.comparison.talk import Side, Talk
 
 DIFFERENCES: Final = Path(__file__).resolve().parents[3] / "docs" / "reference" / "differences.md"
@@ -21,35 +23,42 @@ TRIES: Final = 3
 """Apache Kafka answers some requests before others have taken effect, by chance and by load. Then answers differ, or a
 case cannot prepare what it asks about. What happens once is said at the end of the tests; it counts if it is so each
 time."""
+_TOKEN: Final = re.compile(f"case[0-9a-f]{{8}}|{b'case'.hex()}[0-9a-f]{{16}}")
 
 
-def compare(case: Case, sides: list[Side], request: pytest.FixtureRequest) -> None:
+def compare(case: Case, judge: Judge, barnabas: Side | None, request: pytest.FixtureRequest) -> None:
     """Fail the test if an answer is not as it should be."""
     found: list[str] = []
-    while len(found) < TRIES and (seen := difference(case, sides, request)) is not None:
+    while len(found) < TRIES and (seen := difference(case, judge, barnabas, request)) is not None:
         found.append(seen)
     if len(found) == TRIES:
         pytest.fail(found[-1], pytrace=False)
     request.node.user_properties += [(SAID_AT_THE_END, f"Differed, but not again: {case}:\n{seen}") for seen in found]
 
 
-def difference(case: Case, sides: list[Side], request: pytest.FixtureRequest) -> str | None:
+def difference(case: Case, judge: Judge, barnabas: Side | None, request: pytest.FixtureRequest) -> str | None:
     """What is not as it should be when the case is gone through once; None if all is well."""
     token = f"case{secrets.token_hex(4)}"
+    recorded = judge.recorded(case)
+    if recorded is None and not judge.is_always_asked:
+        request.node.user_properties += [(SAID_AT_THE_END, f"Not recorded, see `make recordings`: {case}")]
+    sides = [judge.running() if recorded is None else None, barnabas]
     with ThreadPoolExecutor(len(sides)) as threads:
         try:
-            transcripts = list(threads.map(lambda side: transcript(case, side, token), sides))
+            answered, ours = threads.map(lambda side: side and transcript(case, side, token), sides)
         except (AssertionError, OSError):
             return f"The case could not be gone through:\n{traceback.format_exc()}"
+    kafka = answered if recorded is None else recorded
+    judge.keep(case, kafka)
     if request.config.getoption("--answers", default=False):
-        print(*(text(answers) for answers in transcripts[:1]), sep="\n")
-    if len(transcripts) == 1:
+        print(text(kafka))
+    if barnabas is None:
         return None
-    kafka, barnabas = transcripts[0], without_additions(transcripts[1], transcripts[0])
+    ours = without_additions(ours, kafka)
     if case.difference is None:
-        return "\n".join(differences(kafka, barnabas)) or None
+        return "\n".join(differences(kafka, ours)) or None
     assert f"\n### {case.difference}\n" in DIFFERENCES.read_text(encoding="utf-8")
-    return None if kafka != barnabas else f"there is no difference any more: remove {case.difference!r}"
+    return None if kafka != ours else f"there is no difference any more: remove {case.difference!r}"
 
 
 def transcript(case: Case, side: Side, token: str) -> list[dict[str, Any]]:
@@ -57,7 +66,24 @@ def transcript(case: Case, side: Side, token: str) -> list[dict[str, Any]]:
     talk = Talk(side, token)
     with talk.closing:
         case.say(talk, case.version)
-    return talk.transcript
+    return storable(talk.transcript)
+
+
+def storable(value: Any) -> Any:
+    """As JSON keeps it. The tokens of other cases go too, because some cases share a topic."""
+    match value:
+        case None | int() | float():
+            return value
+        case dict():
+            return {storable(str(name)): storable(each) for name, each in value.items()}
+        case list() | tuple():
+            return [storable(each) for each in value]
+        case set() | frozenset():
+            return sorted(map(storable, value), key=repr)
+        case memoryview():
+            return storable(bytes(value))
+        case _:
+            return _TOKEN.sub("T", value if isinstance(value, str) else repr(value))
 
 
 def text(answers: list[dict[str, Any]]) -> str:

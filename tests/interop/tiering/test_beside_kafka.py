@@ -16,6 +16,8 @@ from barnabas.protocol.messages.offset_for_leader_epoch import OffsetForLeaderEp
 from barnabas.protocol.records.batch import iter_batches
 from barnabas.testing import cluster
 from tests.interop.comparison.case import Case
+from tests.interop.comparison.conftest import Sides
+from tests.interop.comparison.judge import RECORDED, Judge
 from tests.interop.comparison.requests.build import TIME, batch, fetch, list_offsets, produce, wanted
 from tests.interop.comparison.requests.configuring import DELETE, SET, TOPIC, alter, change
 from tests.interop.comparison.talk import Side, Talk, Topic
@@ -33,19 +35,21 @@ NEWEST = 11
 
 
 @pytest.fixture(scope="module")
-def tiered_sides(request: pytest.FixtureRequest) -> Iterator[list[Side]]:
+def tiered_sides(request: pytest.FixtureRequest) -> Iterator[Sides]:
     """`--kafka` names a cluster that `tiered_kafka` has started."""
-    with contextlib.ExitStack() as stack:
+    settings = {**QUICK, "log.retention.ms": "-1"}
+
+    def start() -> Side:
         if (kafka := request.config.getoption("--kafka", default=None)) is None:
             if (missing := apache_kafka.missing()) is not None:
                 pytest.skip(missing)
             kafka = stack.enter_context(tiered_kafka(overrides=("log.retention.ms=-1",))).bootstrap
-        settings = {**QUICK, "log.retention.ms": "-1"}
+        return stack.enter_context(contextlib.closing(Side("Apache Kafka", [kafka])))
+
+    with contextlib.ExitStack() as stack:
         ours = stack.enter_context(cluster(brokers=1, controllers=1, tiered=True, settings=settings))
-        sides = [Side("Apache Kafka", [kafka]), Side("Barnabas", [ours.bootstrap])]
-        for side in sides:
-            stack.callback(side.close)
-        yield sides
+        side = stack.enter_context(contextlib.closing(Side("Barnabas", [ours.bootstrap])))
+        yield Judge(RECORDED / "tiered", settings, start, request.config), side
 
 
 def offset(talk: Talk, topic: Topic, timestamp: int) -> int:
@@ -210,11 +214,13 @@ CASES = [
 
 
 @pytest.mark.parametrize("case", CASES, ids=str)
-def test_answers_are_the_same(case: Case, tiered_sides: list[Side], request: pytest.FixtureRequest) -> None:
-    compare(case, tiered_sides, request)
+def test_answers_are_the_same(case: Case, tiered_sides: Sides, request: pytest.FixtureRequest) -> None:
+    compare(case, *tiered_sides, request)
 
 
-def test_status_and_doctor_work_with_both(tiered_sides: list[Side]) -> None:
+@pytest.mark.turns("server")
+@pytest.mark.parametrize("server", ["Apache Kafka", "Barnabas"])
+def test_status_and_doctor_work_with_both(tiered_sides: Sides, server: str) -> None:
     async def look(side: Side, topic: Topic) -> None:
         async with Admin(side.addresses[0]) as admin:
             [status] = await tier_status(admin, [topic.name])
@@ -226,5 +232,6 @@ def test_status_and_doctor_work_with_both(tiered_sides: list[Side]) -> None:
         assert status in diagnosis.seen.tiers
         assert not {"upload-lag", "bucket-fails"} & {finding.check for finding in diagnosis.findings}
 
-    for side in tiered_sides:
-        trio.run(look, side, tiered(Talk(side, f"status{id(side)}")))
+    judge, ours = tiered_sides
+    side = ours if server == "Barnabas" else judge.running()
+    trio.run(look, side, tiered(Talk(side, "status")))
