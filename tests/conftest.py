@@ -15,14 +15,17 @@ from barnabas.server.settings.provided_values import forget_provided
 pytest_plugins = [
     "tests.support.tiers",
     "tests.support.costs",
+    "tests.support.skips",
     "tests.support.watchdog",
     "tests.support.connect.postgres_server",
 ]
 
-# Examples have no deadline, because machines differ in speed. Each run draws new ones.
+# Examples have no deadline, because machines differ in speed.
+# Under CI every run draws the same ones, so that a second run cannot hide a failure.
 settings.register_profile(
     "any machine",
     deadline=None,
+    derandomize=bool(os.environ.get("CI")),
     max_examples=int(os.environ.get("EXAMPLES", "100")),
     suppress_health_check=[HealthCheck.too_slow],
 )
@@ -33,7 +36,12 @@ structlog.dev.ConsoleRenderer.get_active().exception_formatter = structlog.dev.p
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--rewrite", action="store_true", help="write the outputs of scenario files anew; review the diff")
+    parser.addoption(
+        "--rewrite", action="store_true", help="write expected outputs and recordings anew; review the diff"
+    )
+    parser.addoption(
+        "--ask-kafka", action="store_true", help="compare with Apache Kafka itself, not with its recordings"
+    )
 
 
 def pytest_runtest_setup() -> None:
@@ -50,9 +58,9 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
         item.session._setupstate.teardown_exact(None)  # pytest has no public way
 
 
-def pytest_xdist_auto_num_workers() -> int:
-    """More workers than cores, because clusters mostly wait. Each worker collects all tests, so not many more."""
-    return (os.cpu_count() or 1) + 2
+def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
+    """Unit tests keep a core busy, but clusters mostly wait. Each worker collects all tests, so not many more."""
+    return (os.cpu_count() or 1) + (0 if config.getoption("tier") == "quick" else 2)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -1,4 +1,4 @@
-"""pip installs Barnabas from its source distribution, with and without a C compiler. Needs the package index."""
+"""pip installs Barnabas from each kind of source, and it runs outside the checkout. Needs the package index."""
 
 import os
 import shutil
@@ -14,13 +14,20 @@ ROOT = Path(__file__).parents[2]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 PIP = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check", "--no-input"]
 PROGRAM = """
-import barnabas.cli.main
-from barnabas.protocol.records.batch import RecordBatch
-from barnabas.protocol.records.builder import build_from_columns
-from barnabas.server.settings.settings import Settings
+import sys
 
-print(barnabas.__file__)
-print(list(RecordBatch(build_from_columns([5], [b"k"], [b"v"], [()])).columns()))
+import barnabas.cli.main
+from barnabas.client.blocking import Consumer, Producer
+from barnabas.server.settings.settings import Settings
+from barnabas.testing import cluster
+
+with cluster(brokers=1, controllers=1) as running:
+    with Producer(running.bootstrap) as producer:
+        producer.send("orders", b"a book")
+    with Consumer(running.bootstrap, group="readers", topics="orders", auto_offset_reset="earliest") as consumer:
+        print([next(iter(consumer)).value])
+ours = [module.__file__ for name, module in sys.modules.items() if name.startswith("barnabas")]
+print([path for path in ours if not path.startswith(sys.prefix)])
 print(Settings.of({"node.id": 1}).str("barnabas.record.validation"))
 barnabas.cli.main.main()
 """
@@ -34,38 +41,59 @@ def run(*command, cwd, **variables):
 
 
 @pytest.fixture(scope="module")
-def sdist(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("sdist")
+def repository(tmp_path_factory):
+    """The checkout as it is now, committed."""
+    folder = tmp_path_factory.mktemp("repository") / "barnabas"
     unwanted = shutil.ignore_patterns(".*", "*.so", "*.egg-info", "__pycache__", "build", "dist", "docs", "tests")
-    shutil.copytree(ROOT, folder / "source", symlinks=True, ignore=unwanted)
-    run(*PIP, "install", "--target", "tools", "build", cwd=folder)
-    run(sys.executable, "-m", "build", "--sdist", "--outdir", ".", "source", cwd=folder, PYTHONPATH="tools")
-    [archive] = folder.glob("*.tar.gz")
+    shutil.copytree(ROOT, folder, symlinks=True, ignore=unwanted)
+    git = ["git", "-c", "user.name=Test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false"]
+    for command in (["init"], ["add", "."], ["commit", "-m", "All"]):
+        run(*git, *command, cwd=folder)
+    return folder
+
+
+def source(kind, repository, folder):
+    """What pip is given."""
+    if kind == "git":
+        return f"git+{repository.as_uri()}"
+    if kind == "zip":
+        run("git", "archive", "--prefix=barnabas-main/", "-o", folder / "barnabas-main.zip", "HEAD", cwd=repository)
+    else:
+        run(sys.executable, "-m", "build", f"--{kind}", "--outdir", folder, repository, cwd=folder)
+    [archive] = folder.glob("barnabas-*")
     return archive
 
 
-@pytest.mark.parametrize(
-    ("compiler", "validation", "says"),
-    [
-        ("cc", "full", "(with the compiled module)"),
-        ("/no/compiler", "batch", "(without the compiled module: it was installed without a C compiler"),
-    ],
-    ids=["with a compiler", "without a compiler"],
-)
-def test_it_installs_and_says_what_runs(sdist, tmp_path, compiler, validation, says):
-    options = ["--no-deps", "--no-cache-dir", "--no-compile", "--target", "site"]
-    run(*PIP, "install", *options, sdist, cwd=tmp_path, CC=compiler)
-    said = run(sys.executable, "-c", PROGRAM, "--version", cwd=tmp_path, PYTHONPATH=str(tmp_path / "site"))
-    path, columns, default, version = said.splitlines()
-    assert Path(path).is_relative_to(tmp_path)
-    assert (columns, default) == ("[([0], [5], [b'k'], [b'v'], [[]])]", validation)
-    assert says in version
-    records = tmp_path / "site" / "barnabas" / "protocol" / "records"
-    assert (records / "_compiled.pyi").exists()
-    files = [*ROOT.glob("console/templates/**/*.*"), *ROOT.glob("console/static/**/*.*")]
-    assert files
-    assert [path for path in files if not (tmp_path / "site" / "barnabas" / path.relative_to(ROOT)).exists()] == []
-    assert (records / "_compiled.abi3.so").exists() == (validation == "full")
+def files_of(package):
+    found = (Path(folder, name) for folder, _, names in os.walk(package, followlinks=True) for name in names)
+    return {path.relative_to(package) for path in found if path.suffix not in (".c", ".pyc", ".so")}
+
+
+def check(kind, repository, folder, compiler):
+    """Install into an environment that knows nothing of the checkout. Returns the validation and the version."""
+    run(sys.executable, "-m", "venv", "--without-pip", "venv", cwd=folder)
+    python = folder / "venv" / "bin" / "python"
+    options = ["--no-compile", "--constraint", ROOT / "constraints.txt"]
+    run(*PIP, "--python", python, "install", *options, source(kind, repository, folder), cwd=folder, CC=compiler)
+    [installed] = folder.glob("venv/lib/*/site-packages/barnabas")
+    assert files_of(installed) == files_of(repository / "src" / "barnabas")
+    values, strays, validation, version = run(python, "-c", PROGRAM, "--version", cwd=folder).splitlines()
+    assert (values, strays) == ("[b'a book']", "[]")
+    return validation, version
+
+
+@pytest.mark.turns("kind")
+@pytest.mark.parametrize("kind", ["wheel", "sdist", "git"])
+def test_it_runs_a_cluster_with_the_compiled_module(kind, repository, tmp_path):
+    validation, version = check(kind, repository, tmp_path, "cc")
+    assert validation == "full"
+    assert "(with the compiled module)" in version
+
+
+def test_it_runs_a_cluster_without_links_or_a_compiler(repository, tmp_path):
+    validation, version = check("zip", repository, tmp_path, "/no/compiler")
+    assert validation == "batch"
+    assert "(without the compiled module: it was installed without a C compiler" in version
 
 
 def packages_of(lines, python):
@@ -79,6 +107,7 @@ def packages_of(lines, python):
             yield from packages_of(PROJECT["optional-dependencies"][extra], python)
 
 
+@pytest.mark.turns("python")
 @pytest.mark.parametrize("python", ["3.14", "3.15"])
 def test_every_package_that_the_extra_all_names_has_a_wheel(python, tmp_path):
     packages = set(packages_of([*PROJECT["dependencies"], "barnabas[all]"], python))

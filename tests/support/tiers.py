@@ -1,20 +1,43 @@
 """The tier of each test: `pytest --tier quick` runs only the tests of that tier.
 
-Every test has exactly one tier. It is `quick`, unless its folder or a marker says otherwise.
+Every test has exactly one tier. Its path gives the lowest that it can have, and a marker may raise it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import os
+import subprocess
+import zlib
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from functools import cache
 from pathlib import Path
 from typing import Final
 
 import pytest
 
 TIERS: Final = ("quick", "long", "interop", "hosts", "proof")
+END_TO_END: Final = {
+    "cluster": "cluster/failures/test_kill.py",
+    "client": "cluster/client/test_guide.py",
+    "other clients": "cluster/other_clients/test_aiokafka.py",
+    "security": "cluster/security/test_client_tls.py",
+    "queues": "cluster/shares/test_dead_letters.py",
+    "tiered storage": "cluster/testing/test_tiered_fixture.py",
+    "mirror": "cluster/mirror/test_links.py",
+    "registry": "cluster/registry/test_schema_registry.py",
+    "streams": "cluster/streams/test_commands.py",
+    "SQL": "cluster/sql/front/test_shell.py",
+    "Connect": "cluster/connect/test_worker_processes.py",
+    "console": "cluster/console/test_an_operators_day.py",
+    "operator": "cluster/kube/test_topics.py",
+    "command": "cluster/cli/test_record_commands.py",
+    "fixtures": "cluster/testing/test_fixture_calls.py",
+}
+"""The quick tier has these beside the unit tests: each part on real sockets and files."""
 _TESTS: Final = Path(__file__).parents[1]
-_FOLDERS: Final = ("interop", "hosts")
-"""Each of these folders is the tier of that name."""
+_FOLDERS: Final = {"unit": "quick", "interop": "interop", "hosts": "hosts"}
+"""All other folders are long."""
 
 
 def sample(values: Iterable[object], *, every: int, rest: pytest.MarkDecorator) -> list[object]:
@@ -22,13 +45,48 @@ def sample(values: Iterable[object], *, every: int, rest: pytest.MarkDecorator) 
     return [pytest.param(value, marks=[rest] if index % every else []) for index, value in enumerate(values)]
 
 
+@cache
+def turn() -> int:
+    """The commit's time, so that every run of one commit has the same tests."""
+    if "TURN" in os.environ or not (_TESTS.parent / ".git").exists():
+        return int(os.environ.get("TURN", "0"))
+    return int(subprocess.check_output(["git", "log", "-1", "--format=%ct"], cwd=_TESTS))
+
+
+def out_of_turn(items: list[pytest.Item]) -> Iterator[pytest.Item]:
+    """Of the variants that differ only in the parameters that `turns` names, all but one."""
+    rivals = defaultdict(list)
+    values: defaultdict[tuple[str, str], list[object]] = defaultdict(list)
+    for item in items:
+        if (marker := item.get_closest_marker("turns")) and not item.get_closest_marker("proof"):
+            test, given = item.nodeid.partition("[")[0], item.callspec.params
+            if not marker.args or not given.keys() >= set(marker.args):
+                raise pytest.UsageError(f"{test}: `turns` must name some of {', '.join(given)}")
+            others = [_place(values[test, name], value) for name, value in given.items() if name not in marker.args]
+            rivals[test, *others].append(item)
+    for (test, *others), variants in rivals.items():
+        # Each test begins elsewhere, so that one run has every kind of variant.
+        chosen = variants[(turn() + zlib.crc32(test.encode()) + sum(others)) % len(variants)]
+        yield from (item for item in variants if item is not chosen)
+
+
+def _place(known: list[object], value: object) -> int:
+    if value not in known:
+        known.append(value)
+    return known.index(value)
+
+
+@cache
+def tier_of_file(path: Path) -> str:
+    below = path.relative_to(_TESTS)
+    return "quick" if below.as_posix() in END_TO_END.values() else _FOLDERS.get(below.parts[0], "long")
+
+
 def tier_of(item: pytest.Item) -> str:
     if item.get_closest_marker("proof"):
         return "proof"
-    for folder in _FOLDERS:
-        if item.path.is_relative_to(_TESTS / folder):
-            return folder
-    return "long" if item.get_closest_marker("long") else "quick"
+    tier = tier_of_file(item.path)
+    return "long" if tier == "quick" and item.get_closest_marker("long") else tier
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -38,15 +96,21 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "long: takes too much CPU for `make test`; `.ci/run` and `make proofs` run it")
     config.addinivalue_line("markers", "proof: takes too long for `.ci/run`; only `make proofs` runs it")
+    config.addinivalue_line("markers", "turns(*names): each commit runs one value of these parameters")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Save the time to import the folders that cannot have a test of the wanted tier."""
-    is_apart = collection_path.parent == _TESTS and collection_path.name in _FOLDERS
-    return True if is_apart and config.getoption("tier") in ("quick", "long") else None
+    """Save the time to import the files that cannot have a test of the wanted tier."""
+    wanted = config.getoption("tier")
+    if wanted not in ("quick", "long") or _TESTS not in collection_path.parents:
+        return None
+    possible = ("quick", "long") if collection_path.is_dir() else ("quick", wanted)
+    return None if tier_of_file(collection_path) in possible else True
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if wanted := config.getoption("tier"):
+        for item in out_of_turn(items):
+            item.add_marker("proof")
         config.hook.pytest_deselected(items=[item for item in items if tier_of(item) != wanted])
         items[:] = [item for item in items if tier_of(item) == wanted]

@@ -49,6 +49,7 @@ def test_the_leader(three_by_three: Cluster) -> None:
     finish(three_by_three, topic, load, "kill -9 of the leader")
 
 
+@pytest.mark.long
 def test_a_controller_that_loses_its_vote_and_gets_it_back(three_by_three: Cluster) -> None:
     """It dies, is removed while it is away, and joins again. Then the quorum survives the active controller."""
     topic = "kill-voter"
@@ -76,6 +77,7 @@ def test_a_controller_that_loses_its_vote_and_gets_it_back(three_by_three: Clust
     finish(three_by_three, topic, load, "a controller that lost its vote")
 
 
+@pytest.mark.long
 def test_two_followers(three_by_three: Cluster) -> None:
     topic = "kill-followers"
     prepare(three_by_three, topic)
@@ -91,6 +93,7 @@ def test_two_followers(three_by_three: Cluster) -> None:
     finish(three_by_three, topic, load, "kill -9 of two followers")
 
 
+@pytest.mark.long
 def test_the_active_controller(three_by_three: Cluster) -> None:
     topic = "kill-controller"
     prepare(three_by_three, topic)
@@ -120,6 +123,7 @@ def test_the_leader_and_the_active_controller_at_once(three_by_three: Cluster) -
     finish(three_by_three, topic, load, "kill -9 of the leader and the active controller")
 
 
+@pytest.mark.long
 def test_a_paused_leader_is_replaced_and_does_no_harm_when_it_goes_on(three_by_three: Cluster) -> None:
     topic = "pause-leader"
     prepare(three_by_three, topic)
@@ -133,6 +137,7 @@ def test_a_paused_leader_is_replaced_and_does_no_harm_when_it_goes_on(three_by_t
     finish(three_by_three, topic, load, "pause of the leader")
 
 
+@pytest.mark.long
 def test_all_six() -> None:
     topic = "kill-all"
     with cluster(brokers=3, controllers=3) as running:
@@ -149,6 +154,7 @@ def test_all_six() -> None:
         finish(running, topic, load, "kill -9 of all six", partitions=4)
 
 
+@pytest.mark.long
 def test_a_clean_stop_moves_leadership_without_a_failed_request(three_by_three: Cluster) -> None:
     topic = "stop-leader"
     prepare(three_by_three, topic)
@@ -162,6 +168,7 @@ def test_a_clean_stop_moves_leadership_without_a_failed_request(three_by_three: 
     finish(three_by_three, topic, load, "clean stop of the leader")
 
 
+@pytest.mark.long
 def test_cluster_json_names_every_node(three_by_three: Cluster) -> None:
     described = json.loads((three_by_three.directory / "cluster.json").read_text())
     assert described["bootstrap"] == three_by_three.bootstrap

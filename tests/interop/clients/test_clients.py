@@ -15,6 +15,7 @@ from barnabas.protocol.records.batch import iter_batches
 from barnabas.protocol.records.compression import Compression
 from barnabas.testing.processes import Cluster
 from tests.interop.clients.client import ALL_CODECS, Client, Record, Refused
+from tests.support.skips import DOES_NOT_APPLY
 from tests.support.waiting import eventually
 from tests.support.workloads.producer import History, check, leader_of, read_all, wait_for_isr
 
@@ -49,7 +50,7 @@ def test_creates_grows_and_deletes_topics(client: Client, topic: str) -> None:
 @pytest.mark.parametrize("codec", ALL_CODECS)
 def test_produces_and_fetches(client: Client, barnabas: Cluster, topic: str, codec: str) -> None:
     if codec not in client.kind.codecs:
-        pytest.skip(f"{client.kind} does not have {codec}")
+        pytest.skip(f"{DOES_NOT_APPLY}{client.kind} does not have {codec}")
     client.create(topic)
     sent = records(SOME)
     for start, (acks, idempotent) in zip(itertools.count(step=SOME), PROMISES):
@@ -77,7 +78,7 @@ def codecs_on_disk(barnabas: Cluster, topic: str) -> set[str]:
 
 def test_fetches_from_an_offset_within_a_batch(client: Client, topic: str) -> None:
     if not client.can("fetch"):
-        pytest.skip(f"{client.kind} consumes in groups only")
+        pytest.skip(f"{DOES_NOT_APPLY}{client.kind} consumes in groups only")
     client.create(topic)
     sent = records(50)
     client.produce(topic, sent, codec="gzip", acks="all", idempotent=True)

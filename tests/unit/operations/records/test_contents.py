@@ -19,6 +19,7 @@ from barnabas.operations.records.search import Condition, Query, Search
 from barnabas.operations.records.slices import Batch, Entry
 from barnabas.operations.records.writer_schemas import WriterSchemas
 from barnabas.protocol.schema_languages.avro_parser import parse_avro
+from tests.support.skips import DOES_NOT_APPLY
 
 
 def entry(value, key=None, headers=()):
@@ -52,7 +53,9 @@ def decoder(format="auto"):
             "text",
             "nested too deeply",
             id="deep",
-            marks=pytest.mark.skipif(sys.version_info >= (3, 14), reason="only the size of the stack limits nesting"),
+            marks=pytest.mark.skipif(
+                sys.version_info >= (3, 14), reason=f"{DOES_NOT_APPLY}only the stack limits nesting"
+            ),
         ),
         pytest.param(b"[" + b"0," * 200_000 + b"0]", "auto", "text", "larger than the 300 kB", id="large"),
     ],

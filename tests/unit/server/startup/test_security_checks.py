@@ -18,6 +18,7 @@ from barnabas.server.settings.definitions import node_definitions
 from barnabas.server.settings.roles import parts_of
 from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.node_checks import check_node
+from tests.support.skips import DOES_NOT_APPLY
 
 SECURITY = re.compile(
     r"sasl\.|security\.|principal|delegation|reauth|authoriz|authenticat|callback|policy\.class|early\.start|super\.|acl"
@@ -101,7 +102,7 @@ def test_each_takes_effect_or_stops_the_start(name, prefix):
         started(base | {prefix + name: "true"})
         return
     if name == "sasl.kerberos.principal.to.local.rules":
-        pytest.skip("a listener reads this only with a keytab; test_kerberos_names.py has the rules")
+        pytest.skip(f"{DOES_NOT_APPLY}a listener reads this only with a keytab; test_kerberos_names.py has the rules")
     if name.startswith("sasl.kerberos."):
         prefix = prefix.replace("outer", "controller").replace("oauthbearer", "gssapi")
     value = SPECIAL.get(name) or OTHER.get(node_definitions()[name].type, "other")

@@ -1,0 +1,1 @@
+"""Tests of what runs the tests: tiers, skips, the lock and `.ci/run`."""

@@ -1,0 +1,135 @@
+"""Every test is in exactly one tier, and the commands for contributors run every tier."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.support import tiers
+
+ROOT = Path(__file__).parents[3]
+THREE_TESTS = """
+import pytest
+def test_plain(): ...
+@pytest.mark.long
+def test_long(): ...
+@pytest.mark.proof
+def test_proof(): ...
+"""
+VARIANTS = """
+import pytest
+@pytest.mark.turns("kind")
+@pytest.mark.parametrize("kind", list("abc"))
+@pytest.mark.parametrize("check", list("1234"))
+def test_it(kind, check): ...
+"""
+needs_make = pytest.mark.skipif(shutil.which("make") is None, reason="make is not installed")
+
+
+def recipes(*targets):
+    """The commands that make would run."""
+    environment = {"PATH": os.environ["PATH"]}  # without the variables of the make that runs this test
+    command = ["make", "--dry-run", *targets]
+    return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=True).stdout
+
+
+def tiers_run_by(*targets):
+    """Those that are run whole: in all folders that can have their tests."""
+    found = re.findall(r"--tier (\w+) (\S+)$", recipes(*targets), re.MULTILINE)
+    return {tier for tier, folder in found if folder in ("tests", f"tests/{tier}")}
+
+
+def collector(root, text, *folders):
+    """A function that lists the tests of a project with this file in each folder."""
+    for folder in (*folders, "support"):
+        (root / "tests" / folder).mkdir(parents=True)
+        (root / "tests" / folder / f"test_{folder}.py").write_text(text * (folder != "support"))
+    shutil.copy(tiers.__file__, root / "tests" / "support")
+
+    def collected(*options, **variables):
+        command = [sys.executable, "-m", "pytest", "-p", "tiers", "--collect-only", "-q", "tests", *options]
+        variables |= {"PYTHONPATH": str(root / "tests" / "support"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+        done = subprocess.run(command, cwd=root, env=variables, capture_output=True, text=True, check=True)
+        return sorted(re.findall(r"test_(\w+)\.py::test_(\S+)", done.stdout))
+
+    return collected
+
+
+@pytest.mark.long
+def test_the_tiers_share_out_all_tests(tmp_path):
+    collected = collector(tmp_path, THREE_TESTS, "unit", "interop", "hosts", "new")
+    found = {tier: collected("--tier", tier) for tier in tiers.TIERS}
+    assert found["quick"] == [("unit", "plain")]
+    assert found["long"] == [("new", "long"), ("new", "plain"), ("unit", "long")]
+    assert sorted(test for tests in found.values() for test in tests) == collected()
+
+
+@pytest.mark.long
+def test_each_commit_runs_every_check_and_all_variants_get_their_turn(tmp_path):
+    collected = collector(tmp_path, VARIANTS, "unit")
+    runs = [collected("--tier", "quick", TURN=turn) for turn in "012"]
+    for run in runs:
+        checks, kinds = zip(*(re.search(r"(.)-(.)", name).groups() for _, name in run), strict=True)
+        assert (sorted(checks), set(kinds)) == (list("1234"), set("abc"))
+    everything = sorted([*runs[0], *collected("--tier", "proof", TURN="0")])
+    assert len(everything) == 12
+    assert sorted(test for run in runs for test in run) == everything
+
+
+def test_each_part_has_its_end_to_end_test():
+    assert [part for part, file in tiers.END_TO_END.items() if not (ROOT / "tests" / file).is_file()] == []
+
+
+@needs_make
+def test_make_test_runs_the_quick_tier():
+    assert tiers_run_by("test") == {"quick"}
+
+
+def ci(folder, *stages, failing="nothing"):
+    """Run a copy of `.ci/run` whose make only notes its arguments. Returns the exit code and those notes."""
+    (folder / ".ci").mkdir(parents=True)
+    shutil.copy(ROOT / ".ci" / "run", folder / ".ci")
+    make = f'echo "$*" >> calls; [ "$NO_SKIPS $CI" = "1 true" ] && [ "$*" != "{failing}" ]'
+    for name, text in {"make": make, "git": "echo 7", ".ci/programs": "make programs"}.items():
+        (folder / name).write_text(f"#!/bin/sh\n{text}\n")
+        (folder / name).chmod(0o755)
+    (folder / "calls").touch()
+    environment = {"PATH": f"{folder}:{os.environ['PATH']}"}
+    done = subprocess.run(["bash", ".ci/run", *stages], cwd=folder, env=environment, capture_output=True, check=False)
+    return done.returncode, (folder / "calls").read_text().splitlines()
+
+
+@needs_make
+def test_ci_runs_all_but_the_proofs_and_the_hosts(tmp_path):
+    code, calls = ci(tmp_path)
+    whole = {call.split()[0] for call in calls if "TESTS=" not in call} - {"programs", "--silent"}
+    assert code == 0
+    assert whole >= {"lint", "docs", "simulate"}
+    assert tiers_run_by(*whole) == {"quick", "long", "interop"}
+
+
+def test_ci_fails_if_any_of_its_steps_does(tmp_path):
+    _, calls = ci(tmp_path / "green")
+    assert [call for index, call in enumerate(calls) if ci(tmp_path / str(index), failing=call)[0] == 0] == []
+
+
+def test_ci_runs_one_stage_and_refuses_an_unknown_one(tmp_path):
+    assert ci(tmp_path / "known", "lint") == (0, ["lint"])
+    assert ci(tmp_path / "unknown", "lint", "tests") == (2, [])
+
+
+@needs_make
+def test_make_proofs_runs_every_tier_and_every_deliberate_bug():
+    assert tiers_run_by("proofs") == set(tiers.TIERS)
+    assert "-m mutant" in recipes("proofs")
+
+
+@needs_make
+def test_the_simulations_keep_their_own_targets():
+    assert re.search(r"tests.simulation mirror +--seeds 3 ", recipes("simulate-mirror", "SEEDS=3"))
