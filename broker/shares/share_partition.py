@@ -463,7 +463,7 @@ class SharePartition:
 def _for_members(error: WireError) -> WireError:
     """The error that a member gets for one of the share coordinator's, as in Apache Kafka."""
     if error.code in _FENCED:
-        return WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER, error.message)
+        return WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER, error.message or error.code.text)
     if error.code in (ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION):
         return error
     return WireError(ErrorCode.UNKNOWN_SERVER_ERROR, error.message)

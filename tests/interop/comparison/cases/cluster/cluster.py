@@ -96,7 +96,9 @@ def elections_of_what_is_not_there(talk: Talk, version: int) -> None:
 def elections_of_nothing(talk: Talk, version: int) -> None:
     talk.ask(elect([]), version)
     talk.ask(elect([(talk.create().name, [])]), version)
-    talk.ask(elect(None), version)
+    answer = talk.quietly(elect(None), version)
+    answer.replica_election_results = [each for each in answer.replica_election_results if each.topic == talk.name()]
+    talk.note_answer("all partitions, without the topics of other cases", answer, version)
 
 
 @case(2)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import zlib
 from itertools import count
 
 from barnabas.broker.coordinators.coordinators import partition_of
@@ -205,15 +206,16 @@ def markers_for_a_broker_that_does_not_lead(talk: Talk, version: int) -> None:
 
 @case(1, 2)
 def markers_for_groups(talk: Talk, version: int) -> None:
-    group = Group(talk)
+    group = Group(talk, name="with-markers")  # its partition shows in the answers
     partition = partition_of(group.name, OFFSETS_PARTITIONS)
-    producer = {"producer_id": 4_000_000_001, "epoch": 0}
+    producer_id = 4_000_000_001 + zlib.crc32(talk.name().encode())
+    producer = {"producer_id": producer_id, "epoch": 0}
     for index in (partition, OFFSETS_PARTITIONS):
         for broker in (group.broker, group.broker % 3 + 1):
             talk.ask(marker(Topic(OFFSETS, b""), index, **producer), version, broker=broker, to="a broker")
     talk.ask(marker(NO_TOPIC, 0, **producer), version)
     for coordinator_epoch, epoch in ((7, 1), (6, 1), (7, 0)):
-        producer = {"producer_id": 4_000_000_001, "epoch": epoch, "coordinator_epoch": coordinator_epoch}
+        producer = {"producer_id": producer_id, "epoch": epoch, "coordinator_epoch": coordinator_epoch}
         group.ask(marker(Topic(OFFSETS, b""), partition, **producer), version)
 
 
