@@ -88,10 +88,10 @@ def _with_value(option: Any, name: str) -> str:
     """An option's name with the placeholder of its value. Alternatives are too long for that, and go to the meaning."""
     if option.is_flag:
         return name
-    return f"{name} {'VALUE' if _choices(option) else option.metavar or option.name.upper()}"
+    return f"{name} {'VALUE' if choices(option) else option.metavar or option.name.upper()}"
 
 
-def _choices(parameter: Any) -> list[str]:
+def choices(parameter: Any) -> list[str]:
     if "|" in (parameter.metavar or ""):
         return list(parameter.metavar.split("|"))
     annotation = parameter.type_descriptor.annotation
@@ -112,8 +112,8 @@ def _default(parameter: Any) -> str:
 
 def _meaning(parameter: Any) -> str:
     sentences = [prose(parameter.help or "")]
-    if choices := _choices(parameter):
-        sentences.append(f"Values: {', '.join(map(code, choices))}.")
+    if values := choices(parameter):
+        sentences.append(f"Values: {', '.join(map(code, values))}.")
     if parameter.min is not None:
         sentences.append(f"At least {_text(parameter.min)}.")
     if parameter.max is not None:

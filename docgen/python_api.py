@@ -33,7 +33,7 @@ _DETAILS: Final = """\
 The site that `make docs` builds shows the signature and the full description of each name below. So does Python's
 `help()`."""
 
-_OPAQUE: Final = (client.Cluster,)
+OPAQUE: Final = (client.Cluster,)
 """Users only create these and pass them on. Their methods are for the clients."""
 
 
@@ -64,13 +64,13 @@ class Page:
         """Each class, function, method and property on the page: its short name, its path, and the object."""
         for path, value in self.objects.items():
             yield value.__name__, path, value
-            if inspect.isclass(value) and not issubclass(value, BaseException) and value not in _OPAQUE:
+            if inspect.isclass(value) and not issubclass(value, BaseException) and value not in OPAQUE:
                 for name, member in _members(value).items():
                     yield f"{value.__name__}.{name}", f"{path}.{name}", member
 
 
 def _directive(path: str, value: Any) -> str:
-    if value in _OPAQUE:
+    if value in OPAQUE:
         return f"::: {path}\n    options: {{members: false, inherited_members: false}}"
     return f"::: {path}"
 
