@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
-from docgen import DOCS, commands, file_map, navigation, python_api, settings, sql_functions, sql_settings
+from docgen import DOCS, commands, navigation, python_api, settings, sql_functions, sql_settings
 
 GENERATED: Final[Mapping[Path, Callable[[], str]]] = {
     DOCS / "reference" / "commands.md": commands.page,
@@ -16,6 +16,5 @@ GENERATED: Final[Mapping[Path, Callable[[], str]]] = {
     DOCS / "reference" / "sql-settings.md": sql_settings.page,
     **{DOCS / "reference" / "python" / each.file: each.text for each in python_api.PAGES},
     DOCS / "sql" / "functions.md": sql_functions.page,
-    DOCS / "internals" / "files.md": file_map.page,
     navigation.CONFIG: navigation.config,
 }

@@ -1,4 +1,4 @@
 """The broker's metrics, status and readiness.
 
-It only reads the other rooms, when somebody asks for a page.
+It only reads the other subpackages, when somebody asks for a page.
 """

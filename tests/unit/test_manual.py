@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import ast
 import re
+import tokenize
 from functools import cache
 
 import pytest
-from docgen import DOCS, ROOT, file_map, markdown, navigation, python_api, settings
+from docgen import DOCS, ROOT, markdown, navigation, python_api, settings
 from docgen.pages import GENERATED
 
 from barnabas.server.settings.definitions import node_definitions
 
 MANUAL = sorted(DOCS.rglob("*.md"))
-PAGES = [*MANUAL, ROOT / "README.md", ROOT / "CHANGELOG.md"]
-FOLDERS = {path.name for path in file_map.packages()} | {"bench", "deploy", "docgen", "docs", "src", "tests", ".ci"}
+PAGES = [*MANUAL, *sorted(ROOT.glob("*.md"))]
+SOURCE = ROOT / "src" / "barnabas"
+PACKAGES = [init.parent for init in SOURCE.glob("*/__init__.py")]
+FOLDERS = {path.name for path in PACKAGES} | {"bench", "deploy", "docgen", "docs", "src", "tests", ".ci"}
 
 
 def name_of(path):
@@ -44,8 +48,19 @@ def missing_paths(text):
     """Paths count if they begin with a folder of the repository, or name a module in any folder."""
     for path in re.findall(r"(?<![\w./<>$~-])([\w.-]+/[\w./@*-]*)", text):
         path = path.rstrip(".")
-        if (path.partition("/")[0] in FOLDERS or path.endswith(".py")) and not any(ROOT.glob(path)):
+        counts = path.partition("/")[0] in FOLDERS or path.endswith(".py")
+        if counts and not any(ROOT.glob(path)) and not any(SOURCE.glob(path)):
             yield path
+
+
+def modules():
+    return [path for package in PACKAGES for path in package.rglob("*.py")]
+
+
+def has_docstring(module):
+    with tokenize.open(module) as source:  # parsing every module whole would take seconds
+        first = next(tokenize.generate_tokens(source.readline))
+    return first.type == tokenize.STRING and bool(ast.literal_eval(first.string).strip())
 
 
 @pytest.mark.parametrize("path", GENERATED, ids=name_of)
@@ -78,21 +93,21 @@ def test_paths_in_the_manual_exist():
 
 
 def test_missing_paths_are_found():
-    text = "broker/ broker/gone/ handlers/gone.py docs/index.md /var/lib/broker/x.py topics/orders"
-    assert list(missing_paths(text)) == ["broker/gone/", "handlers/gone.py"]
+    text = "broker/ broker/gone/ raft/ raft/gone/ handlers/gone.py docs/index.md /var/lib/broker/x.py topics/orders"
+    assert list(missing_paths(text)) == ["broker/gone/", "raft/gone/", "handlers/gone.py"]
 
 
 def test_pages_that_the_source_names_exist():
-    files = [path for package in file_map.packages() for path in package.rglob("*.py")]
-    files += [path for path in (ROOT / "deploy").rglob("*") if path.is_file() and path.suffix != ".pyc"]
+    files = modules() + [path for path in (ROOT / "deploy").rglob("*") if path.is_file() and path.suffix != ".pyc"]
     named = {page for path in files for page in re.findall(r"docs/[\w/-]+\.md", path.read_text(encoding="utf-8"))}
     assert named
     assert {page for page in named if not (ROOT / page).exists()} == set()
 
 
 def test_every_module_says_what_it_is():
-    modules = [path for package in file_map.packages() for path in package.rglob("*.py") if path.name != "__main__.py"]
-    assert [name_of(path) for path in modules if not file_map.first_sentence(path)] == []
+    found = modules()
+    assert {SOURCE / "broker" / "groups" / "__init__.py", SOURCE / "raft" / "voters.py"} <= set(found)
+    assert [name_of(path) for path in found if path.name != "__main__.py" and not has_docstring(path)] == []
 
 
 def test_every_public_class_and_method_has_a_docstring():

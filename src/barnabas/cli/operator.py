@@ -32,7 +32,7 @@ def operator(
     ] = None,
     kubeconfig: Annotated[
         Path | None,
-        typer.Option(metavar="FILE", help="The way to the API.", show_default="$KUBECONFIG, or the pod's account"),
+        typer.Option(metavar="FILE", help="The kubeconfig file.", show_default="$KUBECONFIG, or the pod's account"),
     ] = None,
     http: Annotated[str | None, typer.Option(metavar="HOST:PORT", help="Serve health and metrics here.")] = None,
     lease_seconds: Annotated[

@@ -1,4 +1,4 @@
 """A node's settings: their definitions, where their values come from, and the rules between them.
 
-Every other room reads it. It uses none of them.
+Every other subpackage reads it. It uses none of them.
 """

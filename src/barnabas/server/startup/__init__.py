@@ -1,4 +1,4 @@
 """What happens before a node serves: formatting its directories, and checking its settings and its place in the quorum.
 
-It may use every other room of `server`.
+It may use every other subpackage of `server`.
 """
