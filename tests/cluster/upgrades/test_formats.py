@@ -6,73 +6,30 @@ Broker 2 was killed, all else was stopped in order.
 from __future__ import annotations
 
 import json
-import shutil
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, closing
+from contextlib import closing
 from functools import partial
-from pathlib import Path
 
 import pytest
 import trio
 
-from barnabas.broker.process import run_broker
 from barnabas.client import Acl, AclOperation, AclResource, Admin, BrokerError, Consumer, Producer
 from barnabas.client.admin import TOPIC, QuotaEntity
 from barnabas.client.cluster import Cluster
-from barnabas.controller.process import run_controller
 from barnabas.net.http.client import exchange
 from barnabas.net.http.conversation import Request
-from barnabas.net.memory import MemoryNetwork
-from barnabas.protocol.records.batch import iter_batches
 from barnabas.registry.process import run_registry
 from barnabas.registry.settings import RegistrySettings
-from barnabas.server.environment import Environment, wall_clock_ms
-from barnabas.server.process import StopRequest
-from barnabas.server.settings.settings import Settings
-from tests.support.clusters.in_process import until
+from tests.support.releases.stored_nodes import copy_of, formats, running
 
 pytestmark = pytest.mark.cluster
 
-FORMATS = Path(__file__).parents[1] / "formats"
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
-ANY_TIMESTAMP = f"log.message.timestamp.after.max.ms={2**63 - 1}"
 ORDERS = sorted(f"order {n} by {codec} ".encode() * 4 for codec in CODECS for n in range(10))
 
 
-ALL = sorted((path.name for path in FORMATS.iterdir()), key=int)
-
-
-@pytest.fixture(params=ALL)
-def folders(request, tmp_path):
-    copy = Path(shutil.copytree(FORMATS / request.param, tmp_path / "cluster"))
-    return sorted(filter(Path.is_dir, copy.iterdir()), reverse=True)
-
-
-def clock_of(folders):
-    """Goes on from the controller's last record. By the real time, offsets and transactional ids have expired."""
-    segment = max(folders[0].glob("data/__cluster_metadata-0/*.log"))
-    behind = wall_clock_ms() - max(batch.max_timestamp for batch in iter_batches(segment.read_bytes()))
-    return lambda: wall_clock_ms() - behind
-
-
-@asynccontextmanager
-async def running(folders: list[Path]) -> AsyncIterator[Cluster]:
-    """The nodes of these folders, the controller first. The addresses they know are free on a network in memory."""
-    environment, stop = Environment(network=MemoryNetwork(), clock_ms=clock_of(folders)), StopRequest()
-    async with trio.open_nursery() as nursery:
-        handles, addresses = [], []
-        for folder in folders:
-            [file] = folder.glob("*.properties")
-            overrides = [f"log.dirs={folder / 'data'}", "http.listener=none", ANY_TIMESTAMP]
-            settings = Settings.load(file, environment={}, overrides=overrides)
-            run = run_controller if file.stem == "controller" else run_broker
-            handles.append(await nursery.start(partial(run, settings, environment=environment, stop=stop)))
-            if run is run_broker:
-                addresses.append(settings.list("listeners")[0].partition("://")[2])
-        await until(lambda: all(handle.ready() for handle in handles))
-        async with Cluster(",".join(addresses), network=environment.network) as cluster:
-            yield cluster
-        stop.request("the test is over")
+@pytest.fixture(params=formats())
+def site(request, tmp_path):
+    return copy_of(request.param, tmp_path / "cluster")
 
 
 async def values(cluster, topic, partitions=1, **settings):
@@ -82,16 +39,14 @@ async def values(cluster, topic, partitions=1, **settings):
         return [record.value async for record in consumer]
 
 
-async def check_all_is_there(cluster):
+async def check_all_is_there(site, cluster):
     assert sorted(await values(cluster, "orders", 2)) == ORDERS
     assert set(await values(cluster, "latest")) >= {b"v3", b"v4", b"v5", b"after the crash"}
     assert await values(cluster, "payments", isolation_level="read_committed") == [b"commit 0", b"commit 2"]
     async with Admin(cluster) as admin:
-        assert {topic.name for topic in await admin.list_topics() if not topic.name.startswith("_")} == {
-            "orders",
-            "latest",
-            "payments",
-        }
+        stored = {folder.name.removesuffix("-0") for folder in site.home.glob("broker-1/data/[!_]*-0")}
+        assert {topic.name for topic in await admin.list_topics() if not topic.name.startswith("_")} == stored
+        assert "gone" not in stored
         for group in ("readers", "watchers"):
             committed = await admin.group_offsets(group)
             assert {place: each.offset for place, each in committed.items()} == {("orders", 0): 20, ("orders", 1): 25}
@@ -100,27 +55,27 @@ async def check_all_is_there(cluster):
         assert "payer" in [each.transactional_id for each in await admin.list_transactions()]
 
 
-@pytest.mark.parametrize("folders", ["1"], indirect=True)
-async def test_the_cluster_is_raised_to_the_level_of_this_release(folders):
-    async with running(folders) as cluster, Admin(cluster) as admin:
+@pytest.mark.parametrize("site", [1], indirect=True)
+async def test_the_cluster_is_raised_to_the_level_of_this_release(site):
+    async with running(site) as cluster, Admin(cluster) as admin:
         before = (await admin.describe_features())["metadata.version"]
         assert before.level < before.highest
         await admin.update_features({"metadata.version": before.highest})
-        await check_all_is_there(cluster)
-    async with running(folders) as cluster, Admin(cluster) as admin:
+        await check_all_is_there(site, cluster)
+    async with running(site) as cluster, Admin(cluster) as admin:
         assert (await admin.describe_features())["metadata.version"].level == before.highest
-        await check_all_is_there(cluster)
+        await check_all_is_there(site, cluster)
 
 
-async def test_everything_is_there_and_goes_on(folders):
-    async with running(folders) as cluster:
-        await check_all_is_there(cluster)
+async def test_everything_is_there_and_goes_on(site):
+    async with running(site) as cluster:
+        await check_all_is_there(site, cluster)
         async with Producer(cluster) as producer:
             for topic, offset in (("orders", 25), ("latest", 7)):
                 assert (await producer.send(topic, b"new", key=b"new", partition=0)).offset == offset
         async with Producer(cluster, transactional_id="payer") as producer, producer.transaction():
             await producer.send("payments", b"commit 3")
-    async with running(folders) as cluster:
+    async with running(site) as cluster:
         assert b"new" in await values(cluster, "orders", 2)
         committed = await values(cluster, "payments", isolation_level="read_committed")
         assert committed == [b"commit 0", b"commit 2", b"commit 3"]
@@ -131,12 +86,12 @@ def login(cluster, user, password, **more):
     return Cluster("127.0.0.1:21310", network=cluster._network, sasl_username=user, sasl_password=password, **settings)
 
 
-@pytest.mark.parametrize("folders", ALL[1:], indirect=True)
-async def test_users_keep_their_passwords_permissions_quotas_and_tokens(folders):
-    token = json.loads((folders[0].parent / "answers.json").read_text())["token"]
-    assert len(list(folders[0].glob("data/__cluster_metadata-0/*.checkpoint"))) > 1
+@pytest.mark.parametrize("site", formats(since=2), indirect=True)
+async def test_users_keep_their_passwords_permissions_quotas_and_tokens(site):
+    token = json.loads((site.home / "answers.json").read_text())["token"]
+    assert len(list(site.home.glob("controller-*/data/__cluster_metadata-0/*.checkpoint"))) > 1
     for _ in range(2):  # the second start reads what this release made of the files
-        async with running(folders) as cluster, Admin(cluster) as admin:
+        async with running(site) as cluster, Admin(cluster) as admin:
             assert await admin.describe_users() == {"alice": {"SCRAM-SHA-512": 4096}, "bob": {"SCRAM-SHA-256": 8192}}
             assert await admin.describe_acls() == [Acl(AclResource.TOPIC, "orders", "User:alice", AclOperation.READ)]
             assert await admin.describe_quotas() == {QuotaEntity(user="alice"): {"producer_byte_rate": 1_000_000}}
@@ -158,10 +113,10 @@ async def ask_registry(network, method, path, body=None):
         return json.loads((await exchange(transport, "registry", request)).body)
 
 
-@pytest.mark.parametrize("folders", ALL[1:], indirect=True)
-async def test_the_registry_answers_as_before_and_takes_new_versions(folders):
-    answers = json.loads((folders[0].parent / "answers.json").read_text())["registry"]
-    async with running(folders) as cluster, trio.open_nursery() as nursery:
+@pytest.mark.parametrize("site", formats(since=2), indirect=True)
+async def test_the_registry_answers_as_before_and_takes_new_versions(site):
+    answers = json.loads((site.home / "answers.json").read_text())["registry"]
+    async with running(site) as cluster, trio.open_nursery() as nursery:
         await nursery.start(run_registry, RegistrySettings("", "127.0.0.1:8081"), cluster, cluster._network)
         ask = partial(ask_registry, cluster._network)
         assert [{**each, "answer": await ask(*each["question"])} for each in answers] == answers

@@ -1,32 +1,40 @@
-"""Writes a directory for tests/cluster/formats, with the `barnabas` command of the release whose format it is:
-`python tests/support/releases/format_writer.py BARNABAS DIR`. Run it for each release that changes what a node stores.
+"""Writes a directory for tests/cluster/formats: `python -m tests.support.releases.format_writer DIR`.
+Run it with a Python that has the release installed.
 
 One controller, two brokers; idempotent batches of every codec, a compacted topic, transactions, groups of both
 protocols, settings, a deleted topic. From format 2 on also users, ACLs, quotas, a delegation token, metadata snapshots
-and schemas of all three kinds. `answers.json` has the token, and what the release's registry answered. Broker 2 is
-killed before the last record, so that its logs are as a crash leaves them.
+and schemas of all three kinds. From format 3 on also a mirror link with its source, and what `parts_writer.py` writes.
+`answers.json` has the token, and what the release's registry answered. Broker 2 is killed before the last record, so
+that its logs are as a crash leaves them.
 """
 
 from __future__ import annotations
 
 import json
+import shutil
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 from urllib.error import URLError
 from urllib.request import Request, urlopen
 
+import trio
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-PORT = 21300
-BOOTSTRAP = {"bootstrap.servers": f"127.0.0.1:{PORT},127.0.0.1:{PORT + 1}"}
-AT = ("--bootstrap", BOOTSTRAP["bootstrap.servers"])
+from barnabas.net.transport import TcpNetwork
+from barnabas.testing.ports import _claim
+from tests.support.releases.parts_writer import write_parts, write_source
+from tests.support.releases.stored_parts import BROKERS, PORT, SOURCE, Site
+
+BOOTSTRAP = {"bootstrap.servers": BROKERS}
+AT = ("--bootstrap", BROKERS)
 REGISTRY = f"http://127.0.0.1:{PORT + 50}"
 OF_ALL = f"""\
 controller.listener.names=CONTROLLER
@@ -39,7 +47,7 @@ super.users=User:ANONYMOUS
 delegation.token.secret.key=only for this test
 delegation.token.max.lifetime.ms=3155760000000
 delegation.token.expiry.time.ms=3155760000000
-metadata.log.max.record.bytes.between.snapshots=2048
+metadata.log.max.record.bytes.between.snapshots=8192
 log.retention.ms=-1
 offsets.retention.minutes=52596000
 """
@@ -54,11 +62,23 @@ transaction.state.log.replication.factor=2
 transaction.state.log.min.isr=1
 transactional.id.expiration.ms=2147483647
 group.initial.rebalance.delay.ms=0
+share.coordinator.state.topic.num.partitions=1
+share.coordinator.state.topic.replication.factor=2
+share.coordinator.state.topic.min.isr=1
+remote.log.manager.task.interval.ms=200
+"""
+OF_SOURCE = f"""\
+process.roles=broker,controller
+listeners=PLAINTEXT://{SOURCE},CONTROLLER://127.0.0.1:{PORT + 120}
+controller.listener.names=CONTROLLER
+controller.quorum.bootstrap.servers=127.0.0.1:{PORT + 120}
+log.retention.ms=-1
 """
 NODES = {
-    "controller-101": f"process.roles=controller\nlisteners=CONTROLLER://127.0.0.1:{PORT + 100}\n",
-    "broker-1": f"{OF_BROKERS}listeners=PLAINTEXT://127.0.0.1:{PORT},LOGIN://127.0.0.1:{PORT + 10}\n",
-    "broker-2": f"{OF_BROKERS}listeners=PLAINTEXT://127.0.0.1:{PORT + 1},LOGIN://127.0.0.1:{PORT + 11}\n",
+    "source-1": OF_SOURCE,
+    "controller-101": f"{OF_ALL}process.roles=controller\nlisteners=CONTROLLER://127.0.0.1:{PORT + 100}\n",
+    "broker-1": f"{OF_ALL}{OF_BROKERS}listeners=PLAINTEXT://127.0.0.1:{PORT},LOGIN://127.0.0.1:{PORT + 10}\n",
+    "broker-2": f"{OF_ALL}{OF_BROKERS}listeners=PLAINTEXT://127.0.0.1:{PORT + 1},LOGIN://127.0.0.1:{PORT + 11}\n",
 }
 MONEY = 'syntax = "proto3";\npackage shop;\nmessage Money { int64 cents = 1; }\n'
 SCHEMAS: list[tuple[str, dict[str, Any]]] = [
@@ -102,9 +122,13 @@ def node(barnabas: str, home: Path, name: str) -> Any:
     role, _, number = name.partition("-")
     file = home / name / f"{role}.properties"
     file.parent.mkdir()
-    file.write_text(f"node.id={number}\n{NODES[name]}{OF_ALL}log.dirs={file.parent / 'data'}\nhttp.listener=none\n")
-    quorum = ["--standalone"] if role == "controller" else []
-    run(barnabas, "format", "--config", file, "--cluster-id", "Zm9ybWF0cy1vZi1ub2Rlcw", *quorum)
+    local = f"log.dirs={file.parent / 'data'}\nhttp.listener=none\n"
+    if role == "broker":
+        local += f"barnabas.remote.storage.url={(home / 'bucket').as_uri()}\n"
+    file.write_text(f"node.id={number}\n{NODES[name]}{local}")
+    cluster_id = "c291cmNlLW9mLWEtbGluaw" if role == "source" else "Zm9ybWF0cy1vZi1ub2Rlcw"
+    quorum = [] if role == "broker" else ["--standalone"]
+    run(barnabas, "format", "--config", file, "--cluster-id", cluster_id, *quorum)
     return process(barnabas, "server", "--config", file)
 
 
@@ -195,6 +219,7 @@ def write_schemas(barnabas: str, home: Path) -> list[dict[str, Any]]:
                 break
             except URLError:
                 time.sleep(0.1)
+        ask_registry("PUT", "/config/lax-value", {"validateNewSchemas": False})
         ids = [ask_registry("POST", f"/subjects/{subject}/versions", body)["id"] for subject, body in SCHEMAS]
         ask_registry("POST", "/subjects/gone-value/versions", {"schema": '"string"'})
         ask_registry("DELETE", "/subjects/gone-value")
@@ -206,34 +231,36 @@ def write_schemas(barnabas: str, home: Path) -> list[dict[str, Any]]:
 
 def write(barnabas: str, home: Path) -> dict[str, Any]:
     with ExitStack() as nodes:
+        if not _claim(list(range(PORT, PORT + 121)), nodes):
+            sys.exit(f"another program has one of the ports from {PORT} to {PORT + 120}")
         *_, second = [nodes.enter_context(node(barnabas, home, name)) for name in NODES]
         answers: dict[str, Any] = {}
         fill(barnabas)
         answers["token"] = write_permissions(barnabas, home)
         answers["registry"] = write_schemas(barnabas, home)
+        site = Site(home, TcpNetwork(), time.time)
+        trio.run(write_source, Site(home, site.network, site.clock, SOURCE))
+        run(barnabas, "mirror", "create", "link", "--source-bootstrap", SOURCE, "--topics", "far", *AT)
+        trio.run(write_parts, site)
+        trio.run(partial(site.records, "far", at_least=2))
         second.kill()
         send("latest", (b"k0", b"after the crash"))
     return answers
 
 
 def keep(home: Path, target: Path) -> None:
-    """What a node needs: its data, and its properties without paths and ports of this machine."""
-    for properties in home.glob("*/*.properties"):
-        folder = target / properties.parent.name
-        folder.mkdir(parents=True)
-        lines = [
-            line for line in properties.read_text().splitlines() if not line.startswith(("#", "log.dirs", "http."))
-        ]
-        (folder / properties.name).write_text("\n".join(lines) + "\n")
-        for path in (properties.parent / "data").rglob("*"):
-            if path.is_file() and path.name != ".lock":
-                copy = folder / path.relative_to(properties.parent)
-                copy.parent.mkdir(parents=True, exist_ok=True)
-                copy.write_bytes(path.read_bytes())
+    """Copy all but locks, RocksDB's own log, and the settings that name this machine's paths."""
+    needless = shutil.ignore_patterns(".lock", ".barnabas", "LOCK", "LOG", "LOG.old.*")
+    for folder in filter(Path.is_dir, home.iterdir()):
+        shutil.copytree(folder, target / folder.name, ignore=needless)
+    for properties in target.glob("*/*.properties"):
+        properties.write_text(properties.read_text().partition("log.dirs=")[0])
+    for file in filter(Path.is_file, target.rglob("*")):
+        assert bytes(home) not in file.read_bytes(), f"{file} has a path of this machine"
 
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as directory:
-        found = write(sys.argv[1], Path(directory))
-        keep(Path(directory), Path(sys.argv[2]))
-    Path(sys.argv[2], "answers.json").write_text(json.dumps(found, indent=1) + "\n")
+        found = write(str(Path(sys.executable).with_name("barnabas")), Path(directory))
+        keep(Path(directory), Path(sys.argv[1]))
+    Path(sys.argv[1], "answers.json").write_text(json.dumps(found, indent=1) + "\n")
