@@ -14,7 +14,7 @@ from tests.simulation.run import Outcome, run_seed
 from tests.simulation.scenario import Scenario
 from tests.simulation.scripted.upgrading import drawn_upgrade
 from tests.simulation.sometimes import PATHS
-from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT
+from tests.support.releases.previous_release import OLDER_COMMITS, PREVIOUS_COMMIT
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,7 +27,7 @@ class Wish:
     unclean: bool = False
     """Whether there are unclean elections in each."""
     releases: bool = False
-    """Whether clusters are upgraded from earlier releases: odd seeds from the previous, even ones from the first."""
+    """Whether clusters are upgraded from earlier releases: odd seeds from the previous, even ones from older ones."""
     queues: bool = False
     """Whether there are share groups in each."""
     tiers: bool = False
@@ -38,7 +38,8 @@ class Wish:
     def scenario(self, seed: int) -> Scenario:
         """What the seed draws, as it is wanted."""
         if self.releases:
-            return drawn_upgrade(seed, PREVIOUS_COMMIT if seed % 2 else FIRST_COMMIT).with_only(self.faults)
+            commit = PREVIOUS_COMMIT if seed % 2 else OLDER_COMMITS[seed // 2 % len(OLDER_COMMITS)]
+            return drawn_upgrade(seed, commit).with_only(self.faults)
         if self.only_tiers:
             scenario = Scenario.of_tiers(seed, seconds=self.seconds)
         else:

@@ -12,7 +12,14 @@ from pathlib import Path
 import pytest
 
 from tests.support.cli.command_harness import run_command
-from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT, NoHistory, previous_sources
+from tests.support.releases.previous_release import (
+    FIRST_COMMIT,
+    OLDER_COMMITS,
+    PREVIOUS_COMMIT,
+    SECOND_COMMIT,
+    NoHistory,
+    previous_sources,
+)
 from tests.support.releases.two_releases import MixedCluster, Node, Release, mixed_cluster
 from tests.support.waiting import eventually
 from tests.support.workloads.producer import Load, check, create_topic, leader_of, wait_for_isr
@@ -44,7 +51,9 @@ def restart(cluster: MixedCluster, node: Node, release: Release, load: Load) -> 
     create_topic(cluster.bootstrap, f"by-{cluster.active_controller().id}-{load.history.count}", replication=2)
 
 
-@pytest.mark.parametrize("commit", [PREVIOUS_COMMIT, pytest.param(FIRST_COMMIT, marks=pytest.mark.proof)])
+@pytest.mark.parametrize(
+    "commit", [PREVIOUS_COMMIT, *(pytest.param(each, marks=pytest.mark.proof) for each in OLDER_COMMITS)]
+)
 def test_a_cluster_is_upgraded_node_by_node(
     commit: str, cluster: MixedCluster, tmp_path: Path, capfdbinary: pytest.CaptureFixture[bytes]
 ) -> None:
@@ -75,6 +84,7 @@ def test_a_cluster_is_upgraded_node_by_node(
             assert (code, "only supports versions 30-30" in said) == (1, True), said
         else:
             assert code == 0, said
+        if commit == SECOND_COMMIT:
             code, said = barnabas("features", "upgrade")
             assert (code, "does not support this feature" in said) == (1, True), said
 
@@ -82,8 +92,9 @@ def test_a_cluster_is_upgraded_node_by_node(
         for node in (first, second, old):
             restart(cluster, node, "this", load)
         queue = ("share", "reset-offsets", "queue", "--topic", TOPIC, "--to-earliest", "--execute")
-        code, said = barnabas(*queue)
-        assert (code, "run barnabas features upgrade" in said) == (1, True), said
+        if commit in (FIRST_COMMIT, SECOND_COMMIT):
+            code, said = barnabas(*queue)
+            assert (code, "run barnabas features upgrade" in said) == (1, True), said
         assert barnabas("features", "upgrade")[0] == 0
         eventually(lambda: barnabas(*queue)[0] == 0)
         assert barnabas("quota", "set", "producer_byte_rate=1MB", "--user", "alice")[0] == 0

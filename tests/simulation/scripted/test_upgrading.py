@@ -6,14 +6,23 @@ import pytest
 
 from tests.simulation.run import run_seed
 from tests.simulation.scripted.upgrading import drawn_upgrade
-from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT, NoHistory, before
+from tests.support.releases.previous_release import (
+    OLDER_COMMITS,
+    PREVIOUS_COMMIT,
+    NoHistory,
+    before,
+)
 
 FAULTS = ("process crash", "orderly stop", "pause", "partition", "lost connections")
+RUNS = [
+    pytest.param(seed, commit, marks=[] if commit == PREVIOUS_COMMIT or seed == 4 else [pytest.mark.proof])
+    for commit in (PREVIOUS_COMMIT, *OLDER_COMMITS)
+    for seed in (4, 5, 13)
+]
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("commit", [PREVIOUS_COMMIT, pytest.param(FIRST_COMMIT, marks=pytest.mark.proof)])
-@pytest.mark.parametrize("seed", [4, 5, 13])
+@pytest.mark.parametrize(("seed", "commit"), RUNS)
 def test_a_cluster_is_upgraded_node_by_node(seed: int, commit: str) -> None:
     try:
         before(commit, "server.process")

@@ -6,11 +6,10 @@ All run on the same network, disks and clocks. A node keeps its directories when
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import fields
 from functools import partial
 from importlib import import_module
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, ClassVar
 
 from barnabas.broker.process import run_broker
 from barnabas.controller.process import run_controller
@@ -24,13 +23,7 @@ from barnabas.server.failure import NodeFailure
 from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.format import format_directory
 from tests.simulation.world.disk import Platter, SimulatedDisk
-from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT, before
-
-_FORMER_NAMES = {
-    "broker.partitions.follower": "broker.partition_follower",
-    "broker.partitions.leader": "broker.partition_leader",
-    "storage.log.partition_log": "storage.log",
-}
+from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT, SECOND_COMMIT, before
 
 
 class Release:
@@ -81,60 +74,55 @@ class PreviousRelease(Release):
     """The release before. NoHistory if the repository does not have it."""
 
     commit = PREVIOUS_COMMIT
+    former_names: ClassVar[dict[str, str]] = {}
+    """The modules that have moved since, with the paths that they had."""
 
     def __init__(self) -> None:
-        self.failure = self._old("server.failure").NodeFailure
+        self.failure = self.module("server.failure").NodeFailure
         self._images: dict[int, tuple[Any, Any]] = {}
         """By the ids of the images of the release before: these, and what this release has for them."""
 
     def __str__(self) -> str:
         return "the release before"
 
-    def _old(self, name: str) -> Any:
-        """A module, by the path that it had then."""
-        return before(self.commit, name)
-
     def module(self, name: str) -> Any:
-        return self._old(_FORMER_NAMES.get(name, name))
+        return before(self.commit, self.former_names.get(name, name))
 
     def disk(self, platter: Platter, directory: str) -> SimulatedDisk:
-        return SimulatedDisk(platter, directory, self._old("storage.disk"))
+        return SimulatedDisk(platter, directory, self.module("storage.disk.disk"))
 
     def format(self, settings: Settings, voters: VoterSet | None, **how: Any) -> None:
-        format_then = self._old("server.format").format_directory
+        format_then = self.module("server.startup.format").format_directory
         format_then(self._settings(settings), initial_controllers=self._voters(voters), **how)
 
     def runner(self, settings: Settings) -> Callable[..., Any]:
         role = "broker" if "broker" in settings.list("process.roles") else "controller"
-        run_then = getattr(self._old(f"{role}.process"), f"run_{role}")
+        run_then = getattr(self.module(f"{role}.process"), f"run_{role}")
 
         async def run(*, environment: Environment, **more: Any) -> None:
             await run_then(self._settings(settings), environment=self._environment(environment), **more)
 
         return run
 
-    def parts_of(self, handle: Any) -> Any:
-        return handle.ready.__closure__[0].cell_contents
-
     def image(self, image: Any) -> Any:
         if id(image) not in self._images:
-            values = map(self._old("metadata.records").encode_record, image.records())
+            values = map(self.module("metadata.records").encode_record, image.records())
             self._images[id(image)] = image, _read(image, values)
         return self._images[id(image)][1]
 
     def known_of(self, image: MetadataImage) -> MetadataImage:
-        old = self._old("metadata.records")
+        old = self.module("metadata.records")
         values = (encode_record(record) for record in image.records() if record.TYPE in old._LAYOUTS)
         return _read(image, (old.encode_record(old.decode_record(value)) for value in values))
 
     def _environment(self, environment: Environment) -> Any:
         """The same network, disks and clocks, in the class of the release."""
-        kind = self._old("server.environment").Environment
-        return kind(**{field.name: getattr(environment, field.name) for field in fields(kind)})
+        kind = self.module("server.environment").Environment
+        return kind(**{name: getattr(environment, name) for name in kind.__match_args__})
 
     def _settings(self, settings: Settings) -> Any:
         """Those settings that the release knows."""
-        module = self._old("server.settings")
+        module = self.module("server.settings.settings")
         names = module.node_definitions()
         known = (given for given in settings.given.values() if given.name in names)
         return module.Settings(module.Given(given.name, given.text, given.place) for given in known)
@@ -143,7 +131,7 @@ class PreviousRelease(Release):
         """The same voters, in the classes of the release."""
         if voters is None:
             return None
-        module, endpoint = self._old("raft.voters"), self._endpoint()
+        module, endpoint = self.module("raft.voters"), self._endpoint()
         return module.VoterSet(
             tuple(
                 module.Voter(
@@ -155,10 +143,27 @@ class PreviousRelease(Release):
         )
 
     def _endpoint(self) -> Any:
-        return self._old("raft.voters").VoterEndpoint
+        return self.module("raft.voters").VoterEndpoint
 
 
-class FirstRelease(PreviousRelease):
+class SecondRelease(PreviousRelease):
+    """The second release, whose packages had few subpackages."""
+
+    commit = SECOND_COMMIT
+    former_names: ClassVar[dict[str, str]] = {
+        "broker.partitions.follower": "broker.partition_follower",
+        "broker.partitions.leader": "broker.partition_leader",
+        "server.settings.settings": "server.settings",
+        "server.startup.format": "server.format",
+        "storage.disk.disk": "storage.disk",
+        "storage.log.partition_log": "storage.log",
+    }
+
+    def parts_of(self, handle: Any) -> Any:
+        return handle.ready.__closure__[0].cell_contents
+
+
+class FirstRelease(SecondRelease):
     """The first release, whose nodes kept their parts under other names."""
 
     commit = FIRST_COMMIT
@@ -177,12 +182,12 @@ class FirstRelease(PreviousRelease):
         return quorum._log._log
 
     def _endpoint(self) -> Any:
-        return self._old("raft.voters").Endpoint
+        return self.module("raft.voters").Endpoint
 
 
 def earlier_release(commit: str) -> Release:
     """The release of this commit."""
-    return {PREVIOUS_COMMIT: PreviousRelease, FIRST_COMMIT: FirstRelease}[commit]()
+    return {PREVIOUS_COMMIT: PreviousRelease, SECOND_COMMIT: SecondRelease, FIRST_COMMIT: FirstRelease}[commit]()
 
 
 def _read(image: Any, values: Iterable[bytes]) -> MetadataImage:

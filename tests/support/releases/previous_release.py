@@ -18,13 +18,17 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
-PREVIOUS_COMMIT: Final = "6defb92"
+PREVIOUS_COMMIT: Final = "83a94840"
+SECOND_COMMIT: Final = "6defb92"
+"""It has neither share groups nor streams groups."""
 FIRST_COMMIT: Final = "58406ff"
 """Its metadata version is lower, so its clusters need `barnabas features upgrade`."""
+OLDER_COMMITS: Final = (SECOND_COMMIT, FIRST_COMMIT)
 REPOSITORY: Final = Path(__file__).parents[3]
 
 _NAME: Final = re.compile(
-    r'(\bfrom |\bimport |(?:\bfiles\(|\bimport_module\(|\bimport_late\(|\bmodule = |_make_handler, )f?")barnabas\b'
+    r"(\bfrom |\bimport "
+    r'|(?:\b(?:files|find_spec|import_module|import_late)\(|\bmodule = |_make_handler, |\.LZ4: )f?")barnabas\b'
 )
 """Where a module is named. The settings' names begin with `barnabas.` too, and stay."""
 

@@ -90,9 +90,10 @@ def mixed_cluster(directory: Path, sources: Path, brokers: int = 3, controllers:
     """A new cluster of the previous release, with the files that its own `barnabas dev` makes."""
     with claimed(brokers, controllers) as port:
         layout = Layout(directory, controllers, brokers, port)
-        program = (  # with the module paths of the earlier releases
-            "import sys; from pathlib import Path; from barnabas.cli.dev.layout import Layout;"
-            "from barnabas.cli.dev.run import prepare; prepare(Layout(Path(sys.argv[1]), *map(int, sys.argv[2:])))"
+        package = "barnabas.local" if (sources / "barnabas" / "local").exists() else "barnabas.cli.dev"
+        program = (
+            f"import sys; from pathlib import Path; from {package}.layout import Layout;"
+            f"from {package}.run import prepare; prepare(Layout(Path(sys.argv[1]), *map(int, sys.argv[2:])))"
         )
         arguments = [str(directory), str(controllers), str(brokers), str(port)]
         subprocess.run(
