@@ -6,10 +6,6 @@ import pytest
 import typer
 from typer.main import get_command
 
-from barnabas import client
-from barnabas.connect.rest import worker
-from barnabas.registry import settings as registry_settings
-from barnabas.testing import pytest_plugin
 from tests.support.releases.public import KINDS, breaks, command_lines, described, released
 
 
@@ -20,16 +16,16 @@ def test_nothing_public_is_broken(kind):
 
 
 @pytest.mark.parametrize(
-    ("kind", "remove", "gone"),
+    ("kind", "target", "value", "gone"),
     [
-        ("python", lambda patch: patch.delattr(client.Producer, "flush"), "barnabas.client.Producer.flush async"),
-        ("routes", lambda patch: patch.delitem(worker.ROUTES, "/health"), "connect: GET /health"),
-        ("settings", lambda patch: patch.delitem(registry_settings._DEFAULTS, "listeners"), "registry: listeners"),
-        ("fixtures", lambda patch: patch.delattr(pytest_plugin, "barnabas"), "barnabas: one for each function"),
+        ("python", "barnabas.client.Producer.flush", None, "barnabas.client.Producer.flush async"),
+        ("routes", "barnabas.connect.rest.worker.ROUTES", {}, "connect: GET /health"),
+        ("settings", "barnabas.connect.runtime.common_settings.SinkSettings.definitions", tuple, "every sink: topics"),
+        ("fixtures", "barnabas.testing.pytest_plugin.barnabas", None, "barnabas: one for each function"),
     ],
 )
-def test_a_removal_is_found(kind, remove, gone, monkeypatch):
-    remove(monkeypatch)
+def test_a_removal_is_found(kind, target, value, gone, monkeypatch):
+    monkeypatch.setattr(target, value)
     assert f"{gone} is gone" in breaks(released(kind), KINDS[kind]())
 
 
