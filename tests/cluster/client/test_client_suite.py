@@ -13,6 +13,7 @@ pytestmark = pytest.mark.cluster
 CHECKS = checks()
 
 
+@pytest.mark.turns("kind")
 @pytest.mark.parametrize("name", CHECKS)
 @pytest.mark.parametrize(
     "kind", ["trio", "asyncio", *(pytest.param(each, marks=pytest.mark.long) for each in ("blocking", "uvloop"))]

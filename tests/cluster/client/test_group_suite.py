@@ -23,6 +23,7 @@ def bootstrap():
         yield running
 
 
+@pytest.mark.turns("kind")
 @pytest.mark.parametrize("name", CHECKS)
 @pytest.mark.parametrize("kind", ["trio", *(pytest.param(each, marks=pytest.mark.long) for each in kinds.KINDS[1:])])
 def test_groups(bootstrap, kind, name):

@@ -56,6 +56,7 @@ def queue_of(running, records, **options):
     return trio.run(lambda: new_queue(running.bootstrap, records, **options))
 
 
+@pytest.mark.turns("kind")
 @pytest.mark.parametrize(
     ("kind", "name"),
     [
@@ -68,6 +69,7 @@ def test_share_consumer(one, kind, name):
     kinds.run(kind, CHECKS[name], one.bootstrap)
 
 
+@pytest.mark.turns("kind")
 @pytest.mark.parametrize("example", [POOL, *EXAMPLES], ids=range(len(EXAMPLES) + 1))
 @pytest.mark.parametrize("kind", ["trio", *(pytest.param(each, marks=pytest.mark.long) for each in kinds.KINDS[1:])])
 def test_the_guides_examples_finish_the_queue(one, monkeypatch, kind, example):

@@ -39,17 +39,12 @@ def test_the_demo_finds_an_attack_in_an_old_log_and_leaves_nothing_running(tmp_p
     assert not is_running(folder / "cluster")
 
 
-def test_a_typed_word_restarts_the_application(tmp_path):
-    with demo(tmp_path, "--rate=1", brokers=1) as (process, _, _):
-        print("Fix", file=process.stdin, flush=True)
-        assert "Restarted stream.py with --key account --port-names.\n" in process.stdout
-    assert process.returncode == 0
-
-
-def test_ctrl_c_ends_a_demo_that_began_as_a_background_job(tmp_path, request):
+def test_a_demo_that_began_as_a_background_job_obeys_a_typed_word_and_ctrl_c(tmp_path, request):
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
     request.addfinalizer(lambda: signal.signal(signal.SIGINT, before))
     with demo(tmp_path, "--rate=1", brokers=1) as (process, _, _):
+        print("Fix", file=process.stdin, flush=True)
+        assert "Restarted stream.py with --key account --port-names.\n" in process.stdout
         process.send_signal(signal.SIGINT)
         eventually(lambda: process.poll() is not None, "the demo has ended")
     assert (process.returncode, is_running(tmp_path / "cluster")) == (0, False)

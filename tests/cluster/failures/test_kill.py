@@ -108,6 +108,7 @@ def test_the_active_controller(three_by_three: Cluster) -> None:
     finish(three_by_three, topic, load, "kill -9 of the active controller")
 
 
+@pytest.mark.long
 def test_the_leader_and_the_active_controller_at_once(three_by_three: Cluster) -> None:
     topic = "kill-both"
     prepare(three_by_three, topic)

@@ -131,6 +131,7 @@ def kill_leader(running: Cluster, topic: str, partition: int) -> None:
     broker.start()
 
 
+@pytest.mark.turns("client")
 @pytest.mark.long
 @pytest.mark.parametrize("client", CLIENTS)
 def test_processing_is_exactly_once_whatever_is_killed(three: Cluster, client: str) -> None:
@@ -162,6 +163,7 @@ def test_processing_is_exactly_once_whatever_is_killed(three: Cluster, client: s
     assert not processor.progress.broken
 
 
+@pytest.mark.turns("client")
 @pytest.mark.long
 @pytest.mark.parametrize("client", CLIENTS)
 def test_of_two_instances_one_fences_the_other_in_the_midst_of_its_work(three: Cluster, client: str) -> None:

@@ -61,6 +61,7 @@ def test_each_mistake_has_a_line_with_its_place(role, tmp_path, silent):
     ]
 
 
+@pytest.mark.turns("role")
 @each_service
 def test_a_taken_port(role, tmp_path, silent):
     with service(role, tmp_path, {"bootstrap.servers": silent, "listeners": silent}) as process:
@@ -74,6 +75,7 @@ def test_a_registry_that_cannot_read_its_users_may_be_restarted(tmp_path, silent
     assert said(tmp_path, "registry")[-1] == "barnabas.http.users.file: late: No such file or directory"
 
 
+@pytest.mark.turns("role")
 @each_but_the_console
 def test_a_wrong_password(role, tmp_path, client):
     with service(role, tmp_path, client, "--override", f"sasl.jaas.config={LOGIN.format('ann', 'guess')}") as process:
@@ -84,6 +86,7 @@ def test_a_wrong_password(role, tmp_path, client):
     assert "guess" not in "".join(lines)
 
 
+@pytest.mark.turns("role")
 @each_but_the_console
 def test_without_brokers_it_is_live_and_not_ready(role, tmp_path, silent):
     def is_live():

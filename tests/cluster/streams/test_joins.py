@@ -26,7 +26,10 @@ class Report(Processor):
 
 
 @pytest.mark.long
-@pytest.mark.barnabas(topics={"orders": 2, "products": 3, "payments": 2, "labels": 1, "paid": 1, "reports": 1})
+@pytest.mark.barnabas(
+    topics={"orders": 2, "products": 3, "payments": 2, "labels": 1, "paid": 1, "reports": 1},
+    settings={"log.retention.ms": -1},
+)
 def test_joins_and_timers_go_on_after_a_restart(barnabas, tmp_path):
     access = {} if barnabas.access is None else barnabas.access.barnabas
 

@@ -91,6 +91,7 @@ def test_a_stop_that_exceeds_close_timeout_is_a_failure(barnabas, tmp_path):
     assert (command.returncode, "longer than close_timeout" in errors, "Traceback" in errors) == (1, True, False)
 
 
+@pytest.mark.turns("option")
 @pytest.mark.barnabas(topics={"in": 2, "out": 1})
 @pytest.mark.parametrize("option", ["--processes=2", "--loop=asyncio"])
 def test_systemd_learns_when_the_tasks_run(barnabas, tmp_path, monkeypatch, option):

@@ -118,6 +118,7 @@ class TestMarkers:
                 admin.list_config_resources()
 
 
+@pytest.mark.turns("away")
 @pytest.mark.long
 @pytest.mark.barnabas(
     brokers=3, topics={"orders": 3}, settings={"broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 300}

@@ -4,9 +4,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.support import watchdog
 
 
+@pytest.mark.long
 def test_a_test_that_hangs_fails_with_its_stack(tmp_path):
     (tmp_path / "test_it.py").write_text("import threading\ndef test_waits():\n    threading.Event().wait()\n")
     options = ["-p", "xdist.plugin", "-n", "1", "--max-worker-restart", "0", "-p", "watchdog", "--hung-after", "5"]

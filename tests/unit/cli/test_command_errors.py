@@ -133,6 +133,7 @@ def test_no_command_is_left_out() -> None:
     assert {command for command in commands if not any(line.startswith(command) for line in LINES)} == set()
 
 
+@pytest.mark.turns("as_json")
 @pytest.mark.parametrize("error", ERRORS, ids=lambda each: type(each[0]).__name__)
 @pytest.mark.parametrize("line", LINES)
 @pytest.mark.parametrize("as_json", [False, True])

@@ -110,6 +110,7 @@ def test_an_event_from_the_future_cannot_close_the_windows():
         parsers.sshd("2999-01-01T00:00:00Z gate sshd[1]: Failed password for root from ::1 port 4 ssh2")
 
 
+@pytest.mark.long
 def test_the_rules_find_attacks_anywhere_in_a_minute_and_no_near_miss(tmp_path):
     generator, inputs = Generator(1), []
     app = App("test")

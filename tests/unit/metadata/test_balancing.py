@@ -120,6 +120,7 @@ def test_a_second_plan_is_empty(cluster: tuple[list[BrokerLoad], list[Partition]
     assert balance(listed, after, tolerance=tolerance) == []
 
 
+@pytest.mark.long
 @given(clusters(), st.randoms(use_true_random=True))
 def test_the_order_of_the_arguments_does_not_matter(
     cluster: tuple[list[BrokerLoad], list[Partition]], shuffled: random.Random
@@ -131,6 +132,7 @@ def test_the_order_of_the_arguments_does_not_matter(
     assert balance(listed, loads) == plan
 
 
+@pytest.mark.long
 @given(clusters(), st.integers(1, 3))
 def test_small_plans_come_to_an_end(cluster: tuple[list[BrokerLoad], list[Partition]], limit: int) -> None:
     listed, loads = cluster
@@ -239,6 +241,7 @@ def test_fixed_partitions_count_but_stay() -> None:
     assert {move.key[1] for move in plan} == {3, 4, 5}
 
 
+@pytest.mark.turns("change")
 @pytest.mark.long
 @pytest.mark.parametrize("change", ["none", "new broker", "drain", "skew"])
 def test_large_clusters(change: str) -> None:

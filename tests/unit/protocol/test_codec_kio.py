@@ -133,6 +133,7 @@ def nested_class(annotation: Any) -> Any:
 IN_KIO = [schema for schema in load_messages() if schema.kind in KINDS and schema.versions[1] >= 0]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("schema", IN_KIO, ids=[schema.name for schema in IN_KIO])
 def test_random_messages_equal_kios_bytes_and_come_back(schema: MessageSchema, make_message: Make) -> None:
     cls = message_class(schema.name)

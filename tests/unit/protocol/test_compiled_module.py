@@ -32,6 +32,7 @@ def test_both_write_the_same_and_read_it_back(records, base):
         assert module.decode(data, 0, len(records), 7, base) == (len(data), expected)
 
 
+@pytest.mark.long
 @given(rows, numbers, st.data())
 def test_both_find_the_same_in_valid_and_damaged_records(records, base, draws):
     data = bytearray(pure_python.encode(*columns_of(records), base))
@@ -114,6 +115,7 @@ def test_an_error_of_the_pieces_is_passed_on(module):
         module.check(b"", pieces(), 1, 0, 0, 0, False)
 
 
+@pytest.mark.long
 def test_no_call_keeps_memory_or_a_buffer():
     good = [(1 << 40, b"key", b"value", [("name", b"content")])] * 3
 

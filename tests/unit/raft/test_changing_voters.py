@@ -101,6 +101,7 @@ def assert_found(faults: Faults, voters: int = 3, *, first: int = 0) -> None:
     pytest.fail("the defect was not found")
 
 
+@pytest.mark.long
 def test_a_change_that_loses_the_majority_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Leader, "is_caught_up", lambda *_: True)
     assert_found(Faults(change_every=0.05, replace_every=1.0, longest_delay=0.002, propose_every=0.2), first=2)

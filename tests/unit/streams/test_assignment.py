@@ -3,6 +3,7 @@
 from collections import Counter
 
 import msgspec
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -67,6 +68,7 @@ def groups(draw):
     return tasks, [Candidate(name, "", running[name], draw(lags)) for name in names]
 
 
+@pytest.mark.long
 @given(groups(), st.integers(0, 2))
 def test_rebalances_end_in_a_balanced_plan_that_stays(group, standbys):
     tasks, candidates = group

@@ -71,6 +71,7 @@ def test_pytest_finds_it_by_itself() -> None:
     assert entry.value == "barnabas.testing.pytest_plugin"
 
 
+@pytest.mark.long
 def test_its_fixtures(tmp_path: Path) -> None:
     (tmp_path / "test_user.py").write_text(TESTS, encoding="utf-8")
     done = python("-m", "pytest", "-q", "-W", "error", "-p", "no:cacheprovider", cwd=tmp_path)
@@ -78,6 +79,7 @@ def test_its_fixtures(tmp_path: Path) -> None:
     assert "3 passed" in done.stdout
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("conftest", "command"),
     [
@@ -92,6 +94,7 @@ def test_a_project_may_also_name_it(tmp_path: Path, conftest: str, command: list
     assert (done.returncode, done.stdout.count("@pytest.mark.barnabas(")) == (0, 1), done.stdout + done.stderr
 
 
+@pytest.mark.long
 def test_pytest_does_not_warn_if_barnabas_was_imported_before_it(tmp_path: Path) -> None:
     """`-p barnabas` marks the package for rewriting, as an installation that is not editable does by itself."""
     script = "import sys, barnabas, pytest; sys.exit(pytest.main(['-p', 'barnabas', '-W', 'error', '--markers']))"

@@ -53,6 +53,7 @@ def service(bootstrap, folder, loop):
                 server.kill()
 
 
+@pytest.mark.turns("loop")
 @pytest.mark.parametrize("loop", ["asyncio", pytest.param("uvloop", marks=pytest.mark.long)])
 def test_the_service_commits_and_leaves_on_sigterm(tmp_path, loop):
     with embedded() as bootstrap, blocking.Admin(bootstrap) as admin, blocking.Consumer(bootstrap) as invoices:

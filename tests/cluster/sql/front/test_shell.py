@@ -159,6 +159,7 @@ class Terminal:
         return bool(termios.tcgetattr(self._ours)[3] & termios.ECHO)
 
 
+@pytest.mark.turns("place")
 @pytest.mark.long
 def test_at_the_prompt_rows_arrive_live_and_ctrl_c_ends_only_the_query(place, kafka, tmp_path, request):
     name = f"live{request.node.callspec.indices['place']}"

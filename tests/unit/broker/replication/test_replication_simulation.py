@@ -21,7 +21,8 @@ from tests.support.tiers import sample
 ROUGH = Faults(alter_loss=0.8, cut_every=0.5, move_every=0.5, delay=0.002, metadata_delay=1.0)
 
 
-@pytest.mark.parametrize("first", sample(range(0, 60, 10), every=6, rest=pytest.mark.long))
+@pytest.mark.long
+@pytest.mark.parametrize("first", sample(range(0, 60, 10), every=6, rest=pytest.mark.proof))
 def test_nothing_acknowledged_is_lost(first: int) -> None:
     acknowledged = 0
     for seed in range(first, first + 10):

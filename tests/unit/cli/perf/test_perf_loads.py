@@ -147,6 +147,7 @@ async def test_what_is_larger_than_the_bound_goes_alone() -> None:
     await Window(10).take(50)
 
 
+@pytest.mark.long
 def test_values_have_their_size_and_are_not_all_the_same() -> None:
     values = make_values(100)
     assert {len(value) for value in values} == {100}

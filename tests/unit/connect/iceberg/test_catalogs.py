@@ -20,6 +20,7 @@ def settings_of(lake, config):
     return IcebergSettings.parse(lake.config | config)
 
 
+@pytest.mark.long
 def test_a_rest_catalog_gets_each_record_once_and_needs_its_token(lake, sinks):
     with sinks.rest_catalog(lake.catalog) as rest:
         write(lake, sinks, rest)

@@ -56,6 +56,7 @@ def at_moment(number, fault):
         yield happened
 
 
+@pytest.mark.long
 def test_the_moments_cover_a_whole_run(lake):
     with at_moment(MOMENTS - 1, lambda: None) as last, at_moment(MOMENTS, lambda: None) as beyond:
         run(lake)

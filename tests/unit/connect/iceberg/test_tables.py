@@ -24,6 +24,7 @@ def send(lake, config, *groups):
         return sorted(record.offset for record, _ in driver.reported)
 
 
+@pytest.mark.long
 def test_a_created_table_holds_every_type_in_its_partitions(lake):
     config = {"iceberg.tables.default-partition-by": "days(at), bucket(number, 4),name"}
     order = ORDER | {"name": "../a/b"}

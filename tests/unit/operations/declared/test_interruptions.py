@@ -117,6 +117,8 @@ def run(monkeypatch, tmp_path):
     return partial(trio.run, journey, monkeypatch, tmp_path / "f.yaml")
 
 
+@pytest.mark.long
+@pytest.mark.turns("seed")
 @pytest.mark.parametrize("seed", SEEDS)
 def test_an_interrupted_run_converges(run, seed):
     run(seed)

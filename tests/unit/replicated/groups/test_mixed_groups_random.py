@@ -6,6 +6,7 @@ to rest with every partition taken.
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -117,6 +118,7 @@ class MixedRun:
             self.pass_time(1)
 
 
+@pytest.mark.long
 @given(steps=st.lists(STEP, max_size=60))
 def test_no_partition_has_two_owners_whatever_the_group_is(steps: list[tuple[str, int]]) -> None:
     run = MixedRun()

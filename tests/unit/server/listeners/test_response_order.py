@@ -82,6 +82,7 @@ def test_replying_twice_is_our_mistake() -> None:
         pipeline.complete(slot, [b"x"])
 
 
+@pytest.mark.long
 @given(st.data())
 def test_against_a_naive_twin(data: st.DataObject) -> None:
     pipeline, slots, replies, out = Pipeline(max_in_flight=5, max_bytes=60), list[Slot](), dict[int, bytes](), b""

@@ -337,6 +337,7 @@ async def test_a_broker_of_another_cluster_ends_with_a_line_for_people(tmp_path:
             await trio.sleep(5)
 
 
+@pytest.mark.long
 async def test_a_broker_that_is_known_goes_on_when_a_stranger_refuses_it(new_cell: NewCell, clock: MockClock) -> None:
     cell = new_cell(voters=3, brokers=1)
     cell.members[2].cluster_id = "the-trial"

@@ -103,6 +103,7 @@ async def test_a_controller_may_be_formatted_later_than_the_others(
     nursery.cancel_scope.cancel()
 
 
+@pytest.mark.long
 async def test_while_there_is_no_leader_nobody_knows(tmp_path: Path, nursery: trio.Nursery, clock: MockClock) -> None:
     """Controller 2 may have committed records with 1 that 3 lacks. With an empty disk it could make 3 the leader."""
     cell = Cell(tmp_path, nursery)

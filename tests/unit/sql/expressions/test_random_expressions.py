@@ -23,7 +23,7 @@ def expect_only_bad_values(error, text, row):
     assert isinstance(error, EvaluationError), text
 
 
-@pytest.mark.parametrize("seed", sample(range(6), every=6, rest=pytest.mark.long))
+@pytest.mark.parametrize("seed", sample(range(6), every=6, rest=pytest.mark.proof))
 def test_the_compiler_agrees_with_the_interpreter(seed):
     random, columns = Random(seed), columns_of(DECLARED)
     rows = [random_row(random) for _ in range(20)]

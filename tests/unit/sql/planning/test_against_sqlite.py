@@ -12,7 +12,7 @@ import pytest
 
 from tests.support.sql.session import Session
 
-SEEDS = [*range(12), *(pytest.param(seed, marks=pytest.mark.long) for seed in range(12, 150))]
+SEEDS = [*range(12), *(pytest.param(seed, marks=pytest.mark.proof) for seed in range(12, 150))]
 STREAMS, TABLES = ("S1", "S2", "S3"), ("T1", "T2", "T3")
 
 

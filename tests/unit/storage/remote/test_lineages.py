@@ -137,6 +137,7 @@ class World:
             ]
 
 
+@pytest.mark.long
 @given(st.randoms(use_true_random=True))
 def test_each_leader_finds_its_records_and_no_object_is_left_over(random):
     world = World(random)

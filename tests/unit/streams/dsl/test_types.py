@@ -77,6 +77,7 @@ app.stream("more", value=Order, timestamp=lambda order: order.at)  # wrong
 """
 
 
+@pytest.mark.turns("checker")
 @pytest.mark.long
 @pytest.mark.parametrize("checker", ["mypy", "pyright"])
 def test_a_checker_reports_each_mistake_and_nothing_else(checker, tmp_path, monkeypatch):

@@ -198,6 +198,7 @@ def run(kind, new_backend, rounds):
     twin.check(restored)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", TWINS)
 @settings(max_examples=10, deadline=None)
 @given(rounds=st.lists(st.tuples(WRITES, ENDINGS), min_size=3, max_size=8))
