@@ -28,7 +28,7 @@ LISTENING = {"query_listener": "127.0.0.1:0"}
 
 @pytest.fixture(scope="module")
 def kafka():
-    with testing.kafka() as running:
+    with testing.kafka(settings={"log.retention.ms": -1}) as running:
         running.create_topics({"in": 4, "all": 2, "lines": 2})
         with Producer(running.bootstrap) as producer:
             for time, value in ((1000, b"1"), (61_000, b"2")):
