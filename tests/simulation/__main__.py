@@ -1,4 +1,4 @@
-"""`python -m tests.simulation`: many seeds over the cores, or one seed with everything that happens."""
+"""`python -m tests.simulation [KIND]`: many seeds over the cores, or one seed with everything that happens."""
 
 from __future__ import annotations
 
@@ -8,28 +8,48 @@ import sys
 from dataclasses import replace
 
 from tests.simulation.faults.schedule import kinds
+from tests.simulation.kinds import KINDS, run_seeds
 from tests.simulation.many import Wish, run_many
 from tests.simulation.minimise import minimise
 from tests.simulation.run import run_seed
 from tests.simulation.scenario import Scenario
-from tests.simulation.scripted.controllers.restored import has_snapshots, run_many_restored, run_restored
 from tests.simulation.trace import to_standard_output
 from tests.support.releases.previous_release import FIRST_COMMIT, NoHistory, before
 
+_OF_WHOLE_CLUSTERS = ("minimise", "without", "faults", "unclean", "queues", "tiers", "only_tiers")
 
-def main() -> int:
-    """The exit code: 1 if an invariant was broken."""
-    given = _arguments()
-    if given.restored:
-        return _restored(given.seed, range(given.first, given.first + given.seeds), given.jobs)
-    if given.releases:
+
+def main(arguments: list[str]) -> int:
+    """The exit code: 1 if a seed failed."""
+    given = _arguments(arguments)
+    kind = KINDS[given.kind]
+    seeds = range(given.first, given.first + (given.seeds or kind.seeds))
+    length = {} if given.seconds is None else {"seconds": given.seconds}
+    if kind.run is None:
+        return _whole_clusters(given, seeds, length)
+    if given.seed is not None:
+        seeds = range(given.seed, given.seed + 1)
+    return int(run_seeds(given.kind, seeds, length, given.jobs, traced=given.seed is not None) > 0)
+
+
+def _whole_clusters(given: argparse.Namespace, seeds: range, length: dict[str, float]) -> int:
+    releases = given.kind == "upgrades"
+    if releases:
         try:
             before(FIRST_COMMIT, "server.process")
         except NoHistory as error:
             sys.exit(f"the earlier releases cannot be had from their commits: {error}")
-    wish = Wish(given.seconds, given.faults, given.unclean, given.releases, given.queues, given.tiers, given.only_tiers)
+    wish = Wish(
+        faults=given.faults,
+        unclean=given.unclean,
+        releases=releases,
+        queues=given.queues,
+        tiers=given.tiers,
+        only_tiers=given.only_tiers,
+        **length,
+    )
     if given.seed is None:
-        return int(run_many(range(given.first, given.first + given.seeds), wish, given.jobs) > 0)
+        return int(run_many(seeds, wish, given.jobs) > 0)
     scenario = wish.scenario(given.seed)
     if given.minimise:
         return _minimised(given.seed, scenario)
@@ -41,16 +61,18 @@ def main() -> int:
     return int(outcome.failure is not None)
 
 
-def _arguments() -> argparse.Namespace:
+def _arguments(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.simulation", description=__doc__)
+    which = parser.add_mutually_exclusive_group()
+    which.add_argument("kind", nargs="?", choices=KINDS, help="what to simulate (cluster)")
+    for option, kind in (("--restored", "restored"), ("--releases", "upgrades")):
+        which.add_argument(option, dest="alias", action="store_const", const=kind, help=f"the same as `{kind}`")
     parser.add_argument("--seed", type=int, help="this one, with its trace")
     parser.add_argument("--minimise", action="store_true", help="with --seed: the fewest faults with which it fails")
     parser.add_argument("--without", default="", help="with --seed: leave out these faults, as 1-5,7")
-    parser.add_argument("--seeds", type=int, default=100, help="so many (%(default)s)")
+    parser.add_argument("--seeds", type=int, help="so many (each kind has its own default)")
     parser.add_argument("--first", type=int, default=1, help="from this one on (%(default)s)")
-    parser.add_argument(
-        "--seconds", type=float, default=40.0, help="simulated in each run before everything heals (%(default)s)"
-    )
+    parser.add_argument("--seconds", type=float, help="simulated in each run before everything heals (cluster: 40)")
     parser.add_argument(
         "--faults",
         type=_kinds,
@@ -63,14 +85,17 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument(
         "--only-tiers", action="store_true", help="instead: tiered storage with few other clients, and more faults"
     )
-    parser.add_argument(
-        "--restored", action="store_true", help="instead: runs in which the controllers are restored from a backup"
-    )
-    parser.add_argument(
-        "--releases", action="store_true", help="instead: clusters that are upgraded from earlier releases"
-    )
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="processes at once (%(default)s)")
-    return parser.parse_args()
+    given = parser.parse_args(arguments)
+    given.kind = given.kind or given.alias or "cluster"
+    if given.jobs < 1 or (given.seeds is not None and given.seeds < 1):
+        parser.error("--seeds and --jobs must be at least 1")
+    if given.seconds is not None and not KINDS[given.kind].takes_seconds:
+        parser.error(f"{given.kind} takes no --seconds: its script decides how long it runs")
+    for option in _OF_WHOLE_CLUSTERS:
+        if getattr(given, option) and KINDS[given.kind].run is not None:
+            parser.error(f"{given.kind} takes no --{option.replace('_', '-')}")
+    return given
 
 
 def _kinds(text: str) -> tuple[str, ...]:
@@ -78,13 +103,6 @@ def _kinds(text: str) -> tuple[str, ...]:
     if unknown := [kind for kind in found if kind not in kinds()]:
         raise argparse.ArgumentTypeError(f"there is no {', '.join(unknown)}; there are {', '.join(kinds())}")
     return found
-
-
-def _restored(seed: int | None, seeds: range, jobs: int) -> int:
-    if seed is None:
-        return int(run_many_restored(seeds, jobs) > 0)
-    run_restored(seed, to_standard_output(), snapshots=has_snapshots(seed))
-    return 0
 
 
 def _minimised(seed: int, scenario: Scenario) -> int:
@@ -118,4 +136,4 @@ def _ranges(numbers: list[int]) -> str:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(sys.argv[1:]))

@@ -5,16 +5,19 @@ from __future__ import annotations
 import gc
 import multiprocessing
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from statistics import median
+from typing import TypeVar
 
 from tests.simulation.run import Outcome, run_seed
 from tests.simulation.scenario import Scenario
 from tests.simulation.scripted.upgrading import drawn_upgrade
 from tests.simulation.sometimes import PATHS
 from tests.support.releases.previous_release import OLDER_COMMITS, PREVIOUS_COMMIT
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,9 +72,9 @@ def _run_quietly(wish: Wish, seed: int) -> Outcome:
     return run_seed(seed, wish.scenario(seed))
 
 
-def _outcomes(seeds: Iterable[int], wish: Wish, jobs: int) -> Iterator[Outcome]:
-    """As they come."""
-    run = partial(_run_quietly, wish)
+def over_cores(run: Callable[[int], T], seeds: range, jobs: int) -> Iterator[T]:
+    """The results, as they come."""
+    jobs = min(jobs, len(seeds))
     if jobs == 1:
         yield from map(run, seeds)
         return
@@ -86,7 +89,7 @@ def run_many(seeds: range, wish: Wish, jobs: int) -> int:
     counts: Counter[str] = Counter()
     paths: Counter[str] = Counter()
     waits: dict[str, list[float]] = defaultdict(list)
-    for outcome in _outcomes(seeds, wish, jobs):
+    for outcome in over_cores(partial(_run_quietly, wish), seeds, jobs):
         simulated += outcome.simulated
         took.append(outcome.took)
         counts += outcome.counts

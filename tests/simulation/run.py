@@ -10,6 +10,7 @@ from functools import partial
 
 import trio
 
+from barnabas.client.dead_letters.policy import leaves
 from tests.simulation import sometimes
 from tests.simulation.faults.schedule import Nemesis
 from tests.simulation.invariants.balancer import BalancerInvariants
@@ -56,7 +57,7 @@ class Outcome:
 
 
 def run_seed(seed: int, scenario: Scenario | None = None, trace: Trace | None = None) -> Outcome:
-    """The whole run. What it finds is in the outcome; anything but a Violation that was raised is a finding as well."""
+    """The whole run. The outcome reports a broken promise, or any other error."""
     scenario = scenario or Scenario.drawn(seed)
     trace = trace or Trace()
     history = _Run(seed, scenario, trace)
@@ -65,12 +66,19 @@ def run_seed(seed: int, scenario: Scenario | None = None, trace: Trace | None = 
     with trace.takes_logs(), sometimes.watching() as paths:
         try:
             scheduler.run(seed, history.main)
-        except (Exception, ExceptionGroup) as error:  # noqa: BLE001 - every failure of a run is a finding
-            failure = _describe(error)
+        except Exception as error:  # noqa: BLE001 - the outcome reports it
+            failure = "; ".join(map(_describe, leaves(error)))
     took = time.process_time() - began
     return Outcome(
         seed, trace.digest, failure, history.now, took, history.counts, paths, history.took_long, history.faults
     )
+
+
+def play_seed(seed: int, scenario: Scenario) -> None:
+    """The same run, which raises its failure."""
+    trace = Trace()
+    with trace.takes_logs():
+        scheduler.run(seed, _Run(seed, scenario, trace).main)
 
 
 class _Run:
@@ -188,9 +196,6 @@ class _Run:
 
 
 def _describe(error: BaseException) -> str:
-    while isinstance(error, BaseExceptionGroup):
-        violations = [each for each in _leaves(error) if isinstance(each, Violation)]
-        error = (violations or list(_leaves(error)))[0]
     if isinstance(error, Violation):
         return str(error)
     place = error.__traceback__
@@ -198,10 +203,3 @@ def _describe(error: BaseException) -> str:
         place = place.tb_next
     where = "" if place is None else f" ({place.tb_frame.f_code.co_filename}:{place.tb_lineno})"
     return f"{type(error).__name__}: {error}{where}"
-
-
-def _leaves(group: BaseExceptionGroup[BaseException]) -> list[BaseException]:
-    found: list[BaseException] = []
-    for each in group.exceptions:
-        found += _leaves(each) if isinstance(each, BaseExceptionGroup) else [each]
-    return found

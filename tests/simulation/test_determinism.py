@@ -16,14 +16,12 @@ from pathlib import Path
 
 import pytest
 
+from tests.simulation.fixed_seeds import seeds
 from tests.simulation.run import Outcome, run_seed
 from tests.simulation.scenario import Scenario
 from tests.simulation.workloads.clients import FEATURES
 
-pytestmark = pytest.mark.long
-
 ROOT = Path(__file__).parents[2]
-SEEDS = (4, 19)
 SECONDS = 1.5
 DIGESTS = """
 from tests.simulation.test_determinism import busy_run
@@ -38,13 +36,13 @@ def busy_run(seed: int) -> Outcome:
     return run_seed(seed, replace(drawn, load=replace(drawn.load, features=frozenset(FEATURES))))
 
 
-def digests_elsewhere(seeds: tuple[int, ...], hash_seed: str) -> list[str]:
-    command = [sys.executable, "-c", DIGESTS.format(seeds=seeds)]
+def digests_elsewhere(order: tuple[int, ...], hash_seed: str) -> list[str]:
+    command = [sys.executable, "-c", DIGESTS.format(seeds=order)]
     environment = {**os.environ, "PYTHONHASHSEED": hash_seed}
     return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=True).stdout.split()
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", seeds(19, proof=[4]))
 def test_groups_settle_and_read_everything_beside_transactions(seed: int) -> None:
     outcome = busy_run(seed)
     assert outcome.failure is None
@@ -52,9 +50,10 @@ def test_groups_settle_and_read_everything_beside_transactions(seed: int) -> Non
     assert outcome.counts["transactions: committed"]
 
 
-def test_a_seed_gives_the_same_run_under_every_hash_seed_and_after_other_runs() -> None:
-    here = [busy_run(seed).digest for seed in SEEDS]
-    elsewhere = digests_elsewhere(SEEDS[::-1], "1")
+@pytest.mark.parametrize("order", [(19,), pytest.param((4, 19), marks=pytest.mark.proof)], ids=str)
+def test_a_seed_gives_the_same_run_under_every_hash_seed_and_after_other_runs(order: tuple[int, ...]) -> None:
+    here = [busy_run(seed).digest for seed in order]
+    elsewhere = digests_elsewhere(order[::-1], "1")
     assert elsewhere[::-1] == here
 
 

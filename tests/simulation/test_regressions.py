@@ -6,8 +6,6 @@ import pytest
 
 from tests.simulation.regressions import REGRESSIONS, Regression
 
-pytestmark = pytest.mark.long
-
 
 @pytest.mark.parametrize("regression", REGRESSIONS, ids=str)
 def test_what_was_found_is_mended(regression: Regression) -> None:

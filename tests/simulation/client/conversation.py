@@ -7,14 +7,13 @@
 - errors that may pass end neither a consumer nor a producer;
 - when brokers are kind again everything is read and sent within a minute, also beside a partition without a leader.
 
-`make simulate-clients SEEDS=100 FIRST=1` runs seeds, until one fails.
+`make simulate KIND=clients SEEDS=100 FIRST=1` runs more seeds.
 """
 
 from __future__ import annotations
 
 import random
 import re
-import sys
 from typing import Any, Final
 
 import trio
@@ -260,20 +259,4 @@ def _position(consumer: Consumer, place: Place) -> int | None:
 def run_client_seed(seed: int, kind: type[Conversation] = Conversation) -> None:
     """One conversation. AssertionError where a promise is broken."""
     conversation = kind(seed)
-    try:
-        scheduler.run(seed, conversation.run)
-    except BaseExceptionGroup as group:
-        violations, _ = group.split(AssertionError)
-        if violations is None:
-            raise
-        found: BaseException = violations
-        while isinstance(found, BaseExceptionGroup):
-            found = found.exceptions[0]
-        raise AssertionError(f"{conversation}: {found}") from group
-
-
-if __name__ == "__main__":
-    first, count = map(int, sys.argv[1:])
-    for number in range(first, first + count):
-        print(f"seed {number}: {Conversation(number)}", flush=True)
-        run_client_seed(number)
+    scheduler.run(seed, conversation.run, conversation)

@@ -8,9 +8,7 @@
 
 from __future__ import annotations
 
-import logging
 import random
-import sys
 from collections import Counter
 from typing import Final
 
@@ -19,7 +17,6 @@ import trio
 from barnabas.client import ClientClosed, Consumer, DeadLetters, Producer, TimedOut
 from barnabas.client.cluster import Cluster
 from barnabas.client.dead_letters.headers import read_failure
-from barnabas.client.dead_letters.policy import leaves
 from tests.simulation.client.brokers import BROKERS, MovingGroup, UnkindBrokers
 from tests.simulation.world import scheduler
 from tests.support.kafka.api_versions import EVERY, RELEASES
@@ -158,17 +155,4 @@ class Conversation:
 
 def run_dead_letter_seed(seed):
     """One conversation. AssertionError where a promise is broken."""
-    try:
-        scheduler.run(seed, Conversation(seed).run)
-    except BaseExceptionGroup as group:
-        if (violations := group.subgroup(AssertionError)) is None:
-            raise
-        raise AssertionError(str(next(leaves(violations)))) from group
-
-
-if __name__ == "__main__":
-    logging.getLogger("barnabas.client").setLevel(logging.ERROR)
-    first, count = map(int, sys.argv[1:])
-    for number in range(first, first + count):
-        print(f"dead letters, seed {number}", flush=True)
-        run_dead_letter_seed(number)
+    scheduler.run(seed, Conversation(seed).run)

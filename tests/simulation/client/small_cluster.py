@@ -41,16 +41,8 @@ def play(seed: int, title: object, story: Callable[[Cluster], Awaitable[None]]) 
             nursery.cancel_scope.cancel()
 
     trace = Trace()
-    try:
-        with trace.takes_logs():
-            scheduler.run(seed, main)
-    except BaseExceptionGroup as group:
-        found = group.subgroup(AssertionError)
-        if found is None:
-            raise
-        while isinstance(found, BaseExceptionGroup):
-            found = found.exceptions[0]
-        raise AssertionError(f"{title}: {found}") from group
+    with trace.takes_logs():
+        scheduler.run(seed, main, title)
 
 
 async def trouble(cluster: Cluster, rng: random.Random, *, seconds: float, longest: float) -> None:

@@ -4,8 +4,7 @@ import pytest
 
 from tests.simulation.client.subscribers import STYLES, run_subscribers
 from tests.simulation.client.workers import run_workers
-
-pytestmark = pytest.mark.long
+from tests.simulation.fixed_seeds import seeds
 
 
 @pytest.mark.parametrize("seed", range(len(STYLES)), ids=STYLES)
@@ -13,6 +12,6 @@ def test_subscribers_keep_their_promises(seed):
     run_subscribers(seed)
 
 
-@pytest.mark.parametrize("seed", [1, 2, 3])
+@pytest.mark.parametrize("seed", seeds(1, 3, proof=[2]))
 def test_workers_keep_their_promises(seed):
     run_workers(seed)

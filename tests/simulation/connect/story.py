@@ -43,7 +43,8 @@ def _wall_clock():
 class Story:
     """One seed."""
 
-    def __init__(self, seed):
+    def __init__(self, seed, seconds=SECONDS):
+        self._seconds = seconds
         self.seed = seed
         self.is_calm = seed % 4 == 0
         self._rng = random.Random(f"{seed}/story")
@@ -82,10 +83,10 @@ class Story:
             for habit in (self._change_connectors, self._contest_names, self._end_workers):
                 nursery.start_soon(habit)
             if self.is_calm:
-                await trio.sleep(SECONDS)
+                await trio.sleep(self._seconds)
             else:
                 nursery.start_soon(self._freeze_workers, cluster)
-                await trouble(cluster, random.Random(self.seed), seconds=SECONDS, longest=3 * SESSION)
+                await trouble(cluster, random.Random(self.seed), seconds=self._seconds, longest=3 * SESSION)
             nursery.cancel_scope.cancel()
 
     # Faults
@@ -213,7 +214,7 @@ class Story:
         return None
 
 
-def run_workers(seed: int) -> None:
+def run_workers(seed: int, seconds: float = SECONDS) -> None:
     """AssertionError where a promise is broken."""
-    story = Story(seed)
+    story = Story(seed, seconds)
     play(seed, story, story.run)

@@ -6,28 +6,23 @@ from collections import Counter
 
 import pytest
 
-from barnabas.kube.cluster import core, members, safety
-from barnabas.kube.cluster.facts import Partition
+from barnabas.kube.cluster import core, safety
 from barnabas.kube.cluster.steps import Action
 from tests.simulation.kube.run import Run
 from tests.simulation.kube.world import Violation
+from tests.support.deliberate_bugs import assert_found
 
 BUGS = {
-    "counts its own replica": (safety.partition_objects, "serving) - {node}", "serving)", "below its minimum"),
-    "takes ready for in sync": (safety.partition_objects, "each.isr & staying", "staying", "below its minimum"),
-    "believes one broker": (Partition.merged, "self.isr & other.isr", "self.isr", "below its minimum"),
-    "counts its own vote": (safety.quorum_objects, " - {node}", "", "a restart costs the majority"),
-    "believes the kubelet": (safety.healthy_voters, "view.caught_up", "view.voters", "costs the majority"),
-    "believes the leader": (safety.healthy_voters, " & state.serving(CONTROLLER)", "", "costs the majority"),
-    "rolls past a broken node": (core._roll, "next(_unready(state), None)", "None", "a bad image spreads"),
-    "leaves broken nodes alone": (core._restart_broken, '"waiting", "running"', '"running"', "never comes to rest"),
-    "leaves evicted pods": (core._start, '"failed"', '""', "never comes to rest"),
-    "does not wait for the format": (core._found, '== "succeeded"', '!= ""', "no first voter"),
-    "gives no vote back": (core._add_voters, "= view.observers", "= (view.observers - view.voters)", "never comes"),
-    "misses a late replica": (core._retire, "_held(view, each.id)", "False", "with replicas"),
-    "keeps the registration": (core._retire, "each.id in view.registered", "False", "too early|not as wanted"),
-    "forgets the cordon": (members._wanting, '"closed"', "member.share", "stays cordoned|never comes to rest"),
+    "counts its own replica": (safety.partition_objects, "serving) - {node}", "serving)", "below its minimum", 0),
+    "counts its own vote": (safety.quorum_objects, " - {node}", "", "a restart costs the majority", 0),
+    "believes the leader": (safety.healthy_voters, " & state.serving(CONTROLLER)", "", "voters costs the majority", 3),
+    "rolls past a broken node": (core._roll, "next(_unready(state), None)", "None", "a bad image spreads", 0),
+    "leaves evicted pods": (core._start, '"failed"', '""', "never comes to rest", 0),
+    "does not wait for the format": (core._found, '== "succeeded"', '!= ""', "no first voter", 3),
+    "misses a late replica": (core._retire, "_held(view, each.id)", "False", "with replicas", 4),
+    "keeps the registration": (core._retire, "each.id in view.registered", "False", "too early", 0),
 }
+"""The function, its right and wrong text, the promise, and a seed. The first test plays these seeds without a bug."""
 
 
 def play(seeds):
@@ -53,13 +48,12 @@ def test_many_runs():
     play(range(1000))
 
 
-@pytest.mark.long
+@pytest.mark.mutant
 @pytest.mark.parametrize("bug", BUGS)
 def test_the_simulation_finds_a_core_that(bug, monkeypatch):
-    function, right, wrong, violation = BUGS[bug]
+    function, right, wrong, promise, first = BUGS[bug]
     source, scope = textwrap.dedent(inspect.getsource(function)), dict(function.__globals__)
     assert source.count(right) == 1
     exec(source.replace(right, wrong), scope)
     monkeypatch.setattr(function, "__code__", scope[function.__name__].__code__)
-    with pytest.raises(Violation, match=violation):
-        play(range(500))
+    assert_found(promise, lambda seed: Run(seed).play(), first)

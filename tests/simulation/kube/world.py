@@ -17,7 +17,7 @@ BAD_IMAGE = "bad"
 MIN_ISR = 2
 
 
-class Violation(Exception):
+class Violation(AssertionError):
     pass
 
 

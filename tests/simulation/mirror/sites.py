@@ -268,10 +268,4 @@ def play(seed, script, *, brokers=1, settings=None, trace=None, controllers_apar
         return counts or Counter()
 
     with trace.takes_logs():
-        try:
-            return scheduler.run(seed, main)
-        except ExceptionGroup as group:
-            error = group
-            while isinstance(error, ExceptionGroup):
-                error = error.exceptions[0]
-    raise error
+        return scheduler.run(seed, main)

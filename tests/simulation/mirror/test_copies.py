@@ -216,7 +216,8 @@ async def test_the_seal_outlasts_compaction_and_a_restart(source, target):
         await trio.sleep(1)
     await restart(target)
     assert 2 not in await values(target)
-    assert [each.records_count for each, _ in await target.read(*PLACE) if each.producer_id == SEAL_PRODUCER_ID] == [1]
+    seals = [each.records_count for each, _ in await target.read(*PLACE) if each.producer_id == SEAL_PRODUCER_ID]
+    assert seals == [1], "the seal is gone"
 
 
 @in_two_clusters()

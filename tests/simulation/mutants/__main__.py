@@ -1,26 +1,42 @@
-"""`python -m tests.simulation.mutants [word ...]`: look for each mutant, and say which seed finds it and how."""
+"""Finds a seed for each deliberate bug, and prints what every seed on the way does."""
 
 from __future__ import annotations
 
+import argparse
 import sys
 
-from tests.simulation.mutants.mutant import SEEDS, Mutant
-from tests.simulation.mutants.search import Search
-from tests.simulation.mutants.table import EVERY, MUTANTS
+from tests.simulation.mutants.mutant import Mutant
+from tests.simulation.mutants.table import MUTANTS
+from tests.support.deliberate_bugs import SEARCH_SEEDS
 
 
-def main(words: list[str]) -> int:
-    """The exit code: 1 if one was not found."""
-    mutants = [mutant for mutant in EVERY if any(word in mutant.name for word in words)] if words else MUTANTS
-    with Search(mutants) as search:
-        return int(sum(not _is_found(search, mutant) for mutant in mutants) > 0)
+def main() -> int:
+    """The exit code: 1 if a bug was not found."""
+    parser = argparse.ArgumentParser(prog="python -m tests.simulation.mutants", description=__doc__)
+    parser.add_argument("words", nargs="*", default=[""], help="only the bugs with one of these in their names")
+    parser.add_argument("--seeds", type=int, help="try exactly this many, to see how often a bug is found")
+    given = parser.parse_args()
+    mutants = [mutant for mutant in MUTANTS if any(word in mutant.name for word in given.words)]
+    if not mutants:
+        parser.error("no bug has such a name")
+    return int(sum(not _search(mutant, given.seeds) for mutant in mutants) > 0)
 
 
-def _is_found(search: Search, mutant: Mutant) -> bool:
-    finding = search.finding(mutant)
-    print(f"{mutant}: {finding or f'NOT FOUND in {SEEDS} seeds'}", flush=True)
-    return finding is not None
+def _search(mutant: Mutant, exactly: int | None) -> bool:
+    print(mutant)
+    is_found = False
+    for seed in range(mutant.seed, mutant.seed + (exactly or SEARCH_SEEDS)):
+        try:
+            finding = mutant.shown_by(seed)
+        except AssertionError as other:
+            print(f"  seed {seed}: another failure: {other}", flush=True)
+            continue
+        print(f"  seed {seed}: {f'FOUND: {finding}' if finding else 'passes'}", flush=True)
+        is_found |= finding is not None
+        if is_found and not exactly:
+            break
+    return is_found
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    sys.exit(main())

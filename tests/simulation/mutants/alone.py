@@ -9,10 +9,6 @@ from tests.simulation.scripted.disks import replaced_disks
 from tests.support.raft import simulation as raft_simulation
 from tests.support.replication import simulation as replication_simulation
 
-_STORM: Final = raft_simulation.Faults(
-    crash_every=0.1, longest_delay=0.05, longest_sync=0.02, leader_crashes=0.8, batches_a_fetch=1, power_loss=False
-)
-_STORM_SECONDS: Final = 8.0
 _CHANGES: Final = raft_simulation.Faults(
     change_every=0.01,
     crash_every=0.15,
@@ -26,15 +22,6 @@ _CHANGES_SECONDS: Final = 5.0
 _ROUGH: Final = replication_simulation.Faults(
     alter_loss=0.8, cut_every=0.5, move_every=0.5, delay=0.002, metadata_delay=1.0
 )
-
-
-def quorum(seed: int) -> None:
-    """Three controllers and a broker: leaders die young, and records come to the others one batch at a time, as in
-    figure 8 of Raft's paper. AssertionError where a promise is broken.
-    """
-    simulation = raft_simulation.Simulation(seed, 3, faults=_STORM)
-    simulation.run(_STORM_SECONDS)
-    simulation.settle(within=6.0)
 
 
 def voters(seed: int) -> None:

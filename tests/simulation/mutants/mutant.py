@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+import inspect
+import shlex
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
+from functools import cache
 from typing import Any, Final
 from unittest import mock
 
 from tests.simulation.faults.schedule import Plan
-from tests.simulation.run import run_seed
+from tests.simulation.run import play_seed
 from tests.simulation.scenario import Scenario
 from tests.simulation.world.disk import Loss
-
-SEEDS: Final = 200
-"""In so many seeds each has to be found."""
+from tests.support.deliberate_bugs import CI_SEEDS, SEARCH_SEEDS, broken
 
 CRASHES: Final = ("process crash", "everything restarts", "partition", "one-way partition", "lost connections")
 STOPS: Final = ("orderly stop", "process crash", "host crash")
@@ -41,18 +42,7 @@ class Patch:
     wrong: Any
 
 
-@dataclass(frozen=True, slots=True)
-class Finding:
-    """A run that a bug broke, and that is right without the bug."""
-
-    seed: int
-    failure: str
-
-    def __str__(self) -> str:
-        return f"seed {self.seed}: {self.failure}"
-
-
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False)
 class Mutant:
     """One bug. A seed draws what it draws for any run, except for what is said here."""
 
@@ -61,14 +51,13 @@ class Mutant:
     patches: tuple[Patch, ...]
     seed: int
     """One that found it when it was last looked for; any change of the code may move that."""
-    is_common: bool = False
-    """Whether many runs show it, and soon."""
-    alone: Callable[[int], None] | None = None
-    """The simulation of one part (`alone.py`) that shows it; None: that of the whole cluster, to which the rest of the
-    fields belongs.
-    """
-    is_slow: bool = False
-    """Whether that simulation takes seconds, so that only `make mutants` looks."""
+    _: KW_ONLY
+    promise: str
+    """A regular expression for the message of the check that must find it."""
+    in_ci: bool = False
+    """Only for a short run in which nearly every seed breaks the promise."""
+    alone: Callable[[int], object] | None = None
+    """The script, or the simulation of one part, that shows it. None: a whole cluster, shaped by the fields below."""
     kinds: tuple[str, ...] = CRASHES
     synced: bool = False
     """Whether acknowledged means synced."""
@@ -123,39 +112,78 @@ class Mutant:
             both_roles=self.both_roles,
         )
 
-    def seeds(self) -> list[int]:
-        """The one that is known, and then the first ones."""
-        return [self.seed, *(seed for seed in range(1, SEEDS + 1) if seed != self.seed)]
+    def play(self, seed: int) -> None:
+        """One run with the bug."""
+        with _at_work((*self.circumstances, *self.patches)):
+            (self.alone or self._whole_cluster)(seed)
 
-    def failure(self, seed: int, *, sound: bool = False) -> str | None:
-        """What breaks in this run; `sound`: without the bug."""
-        with _at_work((*self.circumstances, *(() if sound else self.patches))):
-            if self.alone is None:
-                return run_seed(seed, self.scenario(seed)).failure
-            try:
-                self.alone(seed)
-            except AssertionError as violation:
-                return str(violation)
-            return None
+    def shown_by(self, seed: int) -> str | None:
+        """The check's message if this seed breaks the promise, or None if it passes. Any other failure is raised."""
+        finding = broken(self.promise, self.play, seed)
+        if finding is not None:
+            _control(self.alone or self._whole_cluster, self.circumstances, seed)
+        return finding
 
-    def shown_by(self, seed: int) -> Finding | None:
-        """What breaks without the bug as well shows nothing of it."""
-        failure = self.failure(seed)
-        if failure is None or self.failure(seed, sound=True) is not None:
-            return None
-        return Finding(seed, failure)
+    def find(self) -> str:
+        """Try the known seed, and then the next ones."""
+        count = CI_SEEDS if self.in_ci else SEARCH_SEEDS
+        try:
+            for seed in range(self.seed, self.seed + count):
+                if finding := self.shown_by(seed):
+                    return f"seed {seed}: {finding}"
+            raise AssertionError(f"{count} seeds from {self.seed} on do not break {self.promise!r}")
+        except AssertionError as failure:
+            failure.add_note(f"To find a new seed: python -m tests.simulation.mutants {shlex.quote(self.name)}")
+            raise
 
-    def found(self, seeds: Iterable[int]) -> Finding | None:
-        """The first run that shows it."""
-        return next(filter(None, map(self.shown_by, seeds)), None)
+    def _whole_cluster(self, seed: int) -> None:
+        play_seed(seed, self.scenario(seed))
+
+
+@cache
+def _control(run: Callable[[int], object], circumstances: tuple[Patch, ...], seed: int) -> None:
+    """Bugs with the same script and seed share this run."""
+    try:
+        with _at_work(circumstances):
+            run(seed)
+    except AssertionError as violation:
+        raise AssertionError(f"seed {seed} fails without the bug: {violation}") from violation
 
 
 @contextmanager
 def _at_work(patches: Iterable[Patch]) -> Iterator[None]:
+    """Raises the error of a patch that no longer fits. A node may survive that error, and then break any promise."""
+    misfits: list[Exception] = []
     with ExitStack() as stack:
         for patch in patches:
-            stack.enter_context(mock.patch.object(patch.place, patch.name, patch.wrong))
-        yield
+            wrong = _watched(patch.wrong, misfits) if inspect.isfunction(patch.wrong) else patch.wrong
+            stack.enter_context(mock.patch.object(patch.place, patch.name, wrong))
+        try:
+            yield
+        finally:
+            if misfits:
+                raise misfits[0]
+
+
+def _watched(function: Callable[..., Any], misfits: list[Exception]) -> Callable[..., Any]:
+    @contextmanager
+    def noting() -> Iterator[None]:
+        try:
+            yield
+        except (TypeError, AttributeError, NameError) as error:
+            misfits.append(error)
+            raise
+
+    async def finish(coroutine: Awaitable[Any]) -> Any:
+        with noting():
+            return await coroutine
+
+    def call(*args: Any, **kwargs: Any) -> Any:
+        with noting():
+            result = function(*args, **kwargs)
+        return finish(result) if inspect.iscoroutine(result) else result
+
+    return call
 
 
 def nothing(*_: object, **__: object) -> None:

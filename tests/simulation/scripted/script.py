@@ -47,21 +47,8 @@ def play(
             await script(cluster)
             nursery.cancel_scope.cancel()
 
-    violations: list[BaseException] = []
     with Trace().takes_logs():
-        try:
-            scheduler.run(seed, main)
-        except* Violation as group:
-            violations += _leaves(group)
-    if violations:
-        raise violations[0]
-
-
-def _leaves(group: BaseExceptionGroup[Violation]) -> list[BaseException]:
-    found: list[BaseException] = []
-    for each in group.exceptions:
-        found += _leaves(each) if isinstance(each, BaseExceptionGroup) else [each]
-    return found
+        scheduler.run(seed, main)
 
 
 async def until(condition: Callable[[], bool], seconds: float, what: str) -> None:

@@ -17,8 +17,7 @@ from barnabas.server.settings.definitions import node_definitions
 from barnabas.server.settings.settings import SettingsError
 from tests.simulation.scripted.setting_life import live, mistakes, names_read
 from tests.support.nodes.setting_limits import boundary_values
-
-pytestmark = pytest.mark.long
+from tests.support.tiers import sample
 
 PLACES = {
     "advertised.listeners",
@@ -144,16 +143,18 @@ def _files_of_nodes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
-def test_nodes_run_with_what_they_accept() -> None:
+@pytest.mark.parametrize("part", sample(range(4), every=4, rest=pytest.mark.proof))
+def test_nodes_run_with_what_they_accept(part: int) -> None:
     found = {}
-    for group in apart(list(tries()), AT_ONCE):
+    for group in apart(list(tries())[part::4], AT_ONCE):
         found |= failures(dict(group))
     assert not found
 
 
+@pytest.mark.mutant
 def test_a_value_that_no_log_can_work_with_does_not_go_unnoticed(monkeypatch: pytest.MonkeyPatch) -> None:
     """A deliberate bug: it is accepted, as it once was."""
     tried = ("log.roll.ms", "-1")
     assert failures(dict([tried])) == {}
     monkeypatch.setattr(definitions, "check_broker_value", lambda name, text: None)
-    assert "segment.ms" in failures(dict([tried, ("num.io.threads", "1")]))[tried]
+    assert "Invalid value -1 for configuration segment.ms" in failures(dict([tried, ("num.io.threads", "1")]))[tried]

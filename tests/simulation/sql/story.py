@@ -198,13 +198,13 @@ async def _trouble(host):
                 host.disks.clear()
 
 
-async def _story(cluster, client):
+async def _story(cluster, client, seconds):
     standbys = {"ksql.streams.num.standby.replicas": cluster.seed % 2, "ksql.query.pull.enable.standby.reads": True}
     async with _shop(cluster, client, 3, standbys) as shop:
         async with trio.open_nursery() as users:
             for work in (shop.keep_ordering, shop.keep_pulling, shop.keep_operating, shop.keep_operating):
                 users.start_soon(work)
-            with trio.move_on_after(_SECONDS):
+            with trio.move_on_after(seconds):
                 async with trio.open_nursery() as troubles:
                     for host in shop.hosts:
                         troubles.start_soon(_trouble, host)
@@ -213,9 +213,9 @@ async def _story(cluster, client):
         await shop.check_confirmed()
 
 
-def run_servers(seed, trace=None):
+def run_servers(seed, trace=None, seconds=_SECONDS):
     """Raises a Violation."""
-    _play(seed, _story, trace)
+    _play(seed, partial(_story, seconds=seconds), trace)
 
 
 async def _misses_a_drop(cluster, client):
@@ -258,7 +258,7 @@ async def _standby_answers(cluster, client):
         other.kill()
         allowed = "SET 'ksql.query.pull.enable.standby.reads'='true';"
         answers = [await shop.look_up(one, product, allowed) for product, _, _ in shop.totals()]
-        assert answers == [[row[1:]] for row in shop.totals()], answers
+        assert answers == [[row[1:]] for row in shop.totals()], f"pull queries got {answers}"
         assert await shop.look_up(one, "nothing") is None, "a standby answers, although nobody has allowed that"
 
 

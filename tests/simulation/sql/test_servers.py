@@ -1,6 +1,4 @@
-"""One seed of the simulation of SQL servers. `make simulate-sql` runs more."""
-
-import pytest
+"""One seed of the simulation of SQL servers. `make simulate KIND=sql` runs more."""
 
 from tests.simulation.sql.story import (
     a_server_misses_a_drop,
@@ -8,8 +6,6 @@ from tests.simulation.sql.story import (
     all_servers_die_during_a_drop,
     run_servers,
 )
-
-pytestmark = pytest.mark.long
 
 
 def test_servers_agree_and_their_results_are_exact():

@@ -45,7 +45,10 @@ class Shop:
                 return Counter([(await anext(consumer)).value for _ in range(rounds * len(KEYS))])
 
     async def counted(self, rounds):
-        assert await self.results(rounds) == {b"%d" % count: len(KEYS) for count in range(1, rounds + 1)}
+        results = await self.results(rounds)
+        assert results == {b"%d" % count: len(KEYS) for count in range(1, rounds + 1)}, (
+            f"results are lost or repeated: {results}"
+        )
 
 
 def story(function):
@@ -113,4 +116,5 @@ async def an_instance_freezes_before_its_offsets(shop):
         shop.cluster.pauses.resume(first.name)
         await trio.sleep(5)
     await shop.producer.send_columns("in", [b"later"] * len(KEYS), partition=0)
-    assert await shop.results(2) == Counter([*KEYS, *[b"later"] * len(KEYS)])
+    results = await shop.results(2)
+    assert results == Counter([*KEYS, *[b"later"] * len(KEYS)]), f"results are lost or repeated: {results}"

@@ -15,7 +15,7 @@ from barnabas.client import Cluster as ClientCluster
 from tests.simulation.scripted.script import until
 from tests.simulation.trace import Trace
 from tests.simulation.world import scheduler
-from tests.simulation.world.cluster import START_MS, Cluster, Violation
+from tests.simulation.world.cluster import START_MS, Cluster
 from tests.simulation.world.pauses import HOST
 
 PATIENCE: Final = 90.0
@@ -39,16 +39,8 @@ def play(seed: int, title: object, story: Story, *, brokers: int = 1, trace: Tra
                 await story(cluster, client)
             nursery.cancel_scope.cancel()
 
-    try:
-        with trace.takes_logs(), _logging_to(trace), mock.patch("barnabas.client.producer.producer.time", _CLOCK):
-            scheduler.run(seed, main)
-    except BaseExceptionGroup as group:
-        found: BaseException | None = group.subgroup(AssertionError)
-        if found is None:
-            raise
-        while isinstance(found, BaseExceptionGroup):
-            found = found.exceptions[0]
-        raise Violation(f"seed {seed}, {title}: {found}") from group
+    with trace.takes_logs(), _logging_to(trace), mock.patch("barnabas.client.producer.producer.time", _CLOCK):
+        scheduler.run(seed, main, title)
 
 
 def _settings(brokers: int) -> dict[str, object]:

@@ -17,7 +17,6 @@ from tests.simulation.scripted.script import until
 from tests.simulation.streams.script import KEYS, counting, running, story
 from tests.simulation.world.cluster import START_MS
 
-pytestmark = pytest.mark.long
 CHANGELOG = "shop-seen-changelog"
 
 

@@ -1,10 +1,9 @@
-"""Some seeds of the simulation of streams applications. `make simulate-streams` runs more."""
+"""Some seeds of the simulation of streams applications. `make simulate KIND=streams` runs more."""
 
 import pytest
 
 from tests.simulation.streams.run import Scenario, run_seed
 
-pytestmark = pytest.mark.long
 SCENARIOS = {
     "on disk": Scenario(seconds=15.0, rest=1.5),
     "with standbys on three brokers": Scenario(seconds=12.0, brokers=3, standbys=1),

@@ -20,8 +20,6 @@ from tests.simulation.streams.script import (
     tasks,
 )
 
-pytestmark = pytest.mark.long
-
 
 def test_slow_code_loses_a_task_that_must_move_and_commits_nothing_for_it():
     slow_code_meets_a_rebalance()

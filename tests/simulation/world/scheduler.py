@@ -19,6 +19,8 @@ from typing import Any, Final
 import trio
 from trio._core import _run as trio_core
 
+from barnabas.client.dead_letters.policy import leaves
+
 _LONG: Final = 3600.0
 _OBJECTS_BETWEEN_COLLECTIONS: Final = 50_000
 _ROUNDS_BETWEEN_LOOKS: Final = 100
@@ -149,8 +151,11 @@ def check_private_names() -> None:
     )
 
 
-def run(seed: int, main: Callable[[], Awaitable[Any]]) -> Any:
-    """What `main` returns, in a run that is the same for the same seed. Time begins at 0."""
+def run(seed: int, main: Callable[[], Awaitable[Any]], title: object = None) -> Any:
+    """What `main` returns, in a run that is the same for the same seed. Time begins at 0.
+
+    A lone failure is raised without trio's groups around it, as is the first of several broken promises.
+    """
     check_private_names()
     before, was_deterministic = trio_core._r, trio_core._ALLOW_DETERMINISTIC_SCHEDULING
     trio_core._r = _OwnShuffle(seed)
@@ -158,9 +163,16 @@ def run(seed: int, main: Callable[[], Awaitable[Any]]) -> Any:
     try:
         with rare_collections():
             return trio.run(main, clock=JumpingClock())
+    except ExceptionGroup as group:
+        failures = list(leaves(group))
+        if len(failures) > 1 and not all(isinstance(each, AssertionError) for each in failures):
+            raise
     finally:
         trio_core._ALLOW_DETERMINISTIC_SCHEDULING = was_deterministic
         trio_core._r = before
+    if title is not None:
+        failures[0].add_note(f"seed {seed}: {title}")
+    raise failures[0]
 
 
 @contextmanager

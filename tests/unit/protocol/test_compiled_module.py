@@ -164,6 +164,7 @@ def test_the_sanitizers_find_nothing():
     ids=["a byte too far", "an overflow"],
 )
 @pytest.mark.long
+@pytest.mark.mutant
 def test_the_sanitizers_find_a_deliberate_bug(right, wrong, report, tmp_path):
     source = tmp_path / "_compiled.c"
     source.write_text(SOURCE.read_text().replace(right, wrong))

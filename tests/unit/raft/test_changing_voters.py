@@ -13,8 +13,9 @@ import pytest
 from barnabas.protocol.errors import ErrorCode
 from barnabas.raft import own_voter_entry
 from barnabas.raft.roles.leader import Leader
+from tests.support.deliberate_bugs import assert_found
 from tests.support.raft.membership import refused
-from tests.support.raft.simulation import Faults, Simulation, Violation
+from tests.support.raft.simulation import Faults, Simulation
 
 BUSY = Faults(
     change_every=0.01,
@@ -84,30 +85,22 @@ def test_a_voter_that_moved_tells_the_others() -> None:
     simulation = Simulation(7300, 3, faults=Faults(move_every=1.0, longest_delay=0.002, propose_every=0.2))
     simulation.run(10.0)
     simulation.settle(within=6.0)
+    assert simulation.run_until(simulation.now + 10.0, simulation.membership.is_complete), "a voter has an old address"
     assert any(member.port > 9094 for member in simulation.members.values())
-    assert simulation.run_until(simulation.now + 10.0, simulation.membership.is_complete)
 
 
 # --- broken rules are found, and more of them in `tests/simulation/mutants/bugs/metadata/quorum.py` ---
 
 
-def assert_found(faults: Faults, voters: int = 3, *, first: int = 0) -> None:
-    """Most defects show only with some seeds: `first` is one of them."""
-    for seed in range(first, first + 60):
-        try:
-            run(seed, voters, replace(faults))
-        except Violation:
-            return
-    pytest.fail("the defect was not found")
-
-
-@pytest.mark.long
+@pytest.mark.mutant
 def test_a_change_that_loses_the_majority_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Leader, "is_caught_up", lambda *_: True)
-    assert_found(Faults(change_every=0.05, replace_every=1.0, longest_delay=0.002, propose_every=0.2), first=2)
+    faults = Faults(change_every=0.05, replace_every=1.0, longest_delay=0.002, propose_every=0.2)
+    assert_found("no agreement .* after healing", lambda seed: run(seed, 3, replace(faults)), first=2)
 
 
+@pytest.mark.mutant
 def test_a_voter_that_keeps_its_new_address_to_itself_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(own_voter_entry, "maybe_ask", lambda *_: False)
-    with pytest.raises(AssertionError):
+    with pytest.raises(AssertionError, match="an old address"):
         test_a_voter_that_moved_tells_the_others()

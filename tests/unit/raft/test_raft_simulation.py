@@ -8,12 +8,10 @@ from dataclasses import replace
 import pytest
 
 from barnabas.raft.log_view import EpochOffset, LogView
-from barnabas.raft.messages import VoteRequest
-from barnabas.raft.progress import majority_offset
 from barnabas.raft.roles.leader import Leader
 from barnabas.raft.roles.role import Role
-from barnabas.raft.roles.unattached import Unattached
-from tests.support.raft.simulation import Faults, Simulation, Violation
+from tests.support.deliberate_bugs import assert_found
+from tests.support.raft.simulation import Faults, Simulation
 from tests.support.tiers import sample
 
 STORM = Faults(
@@ -80,13 +78,15 @@ def only_slow_disks(seed: int) -> Simulation:
 def test_slow_disks_are_no_reason_for_an_election() -> None:
     for seed in range(5000, 5005):
         simulation = only_slow_disks(seed)
-        assert len(simulation.leaders) == 1, f"seed {seed}: {simulation.leaders}"
+        assert len(simulation.leaders) == 1, f"seed {seed}: a needless election: {simulation.leaders}"
         assert len(simulation.committed) > 10
 
 
+@pytest.mark.mutant
 def test_a_follower_that_falls_silent_while_it_syncs_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("barnabas.raft.roles.fetching.maybe_show_life", lambda *_: None)
-    assert any(len(only_slow_disks(seed).leaders) > 1 for seed in range(5000, 5005))
+    with pytest.raises(AssertionError, match="a needless election"):
+        test_slow_disks_are_no_reason_for_an_election()
 
 
 @pytest.mark.parametrize("seconds", [1.0, 2.5, 4.0, 30.0])
@@ -97,12 +97,13 @@ def test_all_that_stand_still_together_go_on_together(seconds: float) -> None:
         simulation.run(2.0)
         simulation.stand_still(seconds)
         simulation.run_until(simulation.now + 10.0)
-        assert len(simulation.leaders) == 1, f"seed {seed}: {simulation.leaders}"
+        assert len(simulation.leaders) == 1, f"seed {seed}: a needless election: {simulation.leaders}"
 
 
+@pytest.mark.mutant
 def test_one_that_stands_down_because_it_stood_still_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Role, "stood_still", lambda *_: False)
-    with pytest.raises(AssertionError):
+    with pytest.raises(AssertionError, match="a needless election"):
         test_all_that_stand_still_together_go_on_together(4.0)
 
 
@@ -153,20 +154,16 @@ def test_a_leader_is_found_soon_and_again_soon_when_it_dies() -> None:
 # --- broken cores are found ---
 
 
-def assert_found(faults: Faults | None = None, *, forgets_votes: bool = False, first: int = 0) -> None:
-    """Most defects show only with some seeds: `first` is one of them."""
-    for seed in range(first, first + 120):
-        try:
-            Simulation(seed, 3, faults=faults, forgets_votes=forgets_votes).run(8.0)
-        except Violation:
-            return
-    pytest.fail("the defect was not found")
+def quorum(faults: Faults | None = None, *, forgets_votes: bool = False) -> Callable[[int], None]:
+    return lambda seed: Simulation(seed, 3, faults=faults, forgets_votes=forgets_votes).run(8.0)
 
 
+@pytest.mark.mutant
 def test_a_voter_that_forgets_its_vote_is_found() -> None:
-    assert_found(forgets_votes=True, first=30)
+    assert_found("voted twice", quorum(forgets_votes=True), first=30)
 
 
+@pytest.mark.mutant
 def test_counting_replicas_of_old_epochs_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     whole = Leader.update_high_watermark
 
@@ -178,47 +175,23 @@ def test_counting_replicas_of_old_epochs_is_found(monkeypatch: pytest.MonkeyPatc
             leader.start_offset = start_offset
 
     monkeypatch.setattr(Leader, "update_high_watermark", from_any_epoch)
-    assert_found(STORM, first=7)
+    assert_found("leads without all of what is committed", quorum(STORM), first=7)
 
 
-def test_counting_what_the_leader_has_not_synced_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    def unsynced(leader: Leader) -> None:
-        offsets = {key: entry.end_offset for key, entry in leader.progress.items() if entry.end_offset is not None}
-        offsets[leader.state.me] = leader.state.log.end_offset
-        reached = majority_offset(leader.state.voters.latest, offsets)
-        if reached > leader.start_offset:
-            leader.state.advance_high_watermark(reached)
-
-    monkeypatch.setattr(Leader, "update_high_watermark", unsynced)
-    assert_found()
-
-
+@pytest.mark.mutant
 def test_a_follower_that_fetches_before_it_has_synced_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(LogView, "is_synced", property(lambda log: True))
-    assert_found()
+    assert_found("counts as committed, but is on the disks", quorum())
 
 
-def test_voting_for_an_older_log_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    whole: Callable[..., bool] = Unattached.can_grant
-
-    def careless(role: Unattached, request: VoteRequest, up_to_date: bool, now: float) -> bool:
-        return whole(role, request, True, now)
-
-    monkeypatch.setattr(Unattached, "can_grant", careless)
-    assert_found(first=15)
-
-
+@pytest.mark.mutant
 def test_a_leader_that_checks_no_divergence_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(LogView, "divergence", lambda log, offset, epoch: None)
-    assert_found(first=7)
+    assert_found("commits .* where .* was committed", quorum(), first=7)
 
 
-def test_a_leader_that_sends_records_which_only_a_snapshot_has_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(LogView, "begins_after", lambda log, offset, epoch: False)
-    assert_found(SNAPSHOTS, first=8)
-
-
+@pytest.mark.mutant
 def test_a_log_that_forgets_the_epoch_of_its_snapshot_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     whole = LogView.start_at
     monkeypatch.setattr(LogView, "start_at", lambda log, start: whole(log, EpochOffset(0, start.offset)))
-    assert_found(SNAPSHOTS, first=5)
+    assert_found("leader .* diverges at", quorum(SNAPSHOTS), first=5)

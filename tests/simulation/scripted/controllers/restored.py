@@ -12,10 +12,9 @@ same; within 40 seconds all partitions have their full ISR and take records, als
 
 from __future__ import annotations
 
-import multiprocessing
 import random
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from copy import deepcopy
 from typing import Any, ClassVar, Final
 
@@ -346,27 +345,6 @@ def copy_of(platter: Platter) -> Platter:
     return copy
 
 
-def run_many_restored(seeds: Iterable[int], jobs: int) -> int:
-    """A line for each seed that breaks something; how many did."""
-    failed = count = 0
-    with multiprocessing.get_context("spawn").Pool(jobs) as pool:
-        for failure in pool.imap_unordered(_failure, seeds):
-            count += 1
-            if failure is not None:
-                failed += 1
-                print(failure, flush=True)
-    print(f"{count} seeds with restored controllers, {failed} failed")
-    return failed
-
-
-def _failure(seed: int) -> str | None:
-    try:
-        run_restored(seed, snapshots=has_snapshots(seed))
-    except (AssertionError, ExceptionGroup) as error:
-        return f"{error}\n  again, with all that happens: python -m tests.simulation --restored --seed {seed}"
-    return None
-
-
 def has_snapshots(seed: int) -> bool:
     """Most seeds have them."""
     return seed % 4 != 0
@@ -383,7 +361,4 @@ def run_restored(seed: int, trace: Trace | None = None, *, snapshots: bool = Fal
             nursery.cancel_scope.cancel()
 
     with trace.takes_logs():
-        try:
-            scheduler.run(seed, main)
-        except* Violation as violations:
-            raise AssertionError(f"seed {seed}: {violations.exceptions[0]}") from violations
+        scheduler.run(seed, main)

@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import pytest
-
 from tests.simulation.scripted.controllers import disturbed_balancer
-
-pytestmark = pytest.mark.long
 
 
 def test_a_drained_broker_becomes_empty() -> None:

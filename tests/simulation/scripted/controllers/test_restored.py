@@ -1,15 +1,14 @@
-"""Controllers that are restored from a backup: a few runs; `python -m tests.simulation --restored` makes many."""
+"""Controllers that are restored from a backup: a few runs; `python -m tests.simulation restored` makes many."""
 
 from __future__ import annotations
 
 import pytest
 
+from tests.simulation.fixed_seeds import seeds
 from tests.simulation.scripted.controllers.restored import run_restored
 
-pytestmark = pytest.mark.long
 
-
-@pytest.mark.parametrize("seed", range(1, 4))
+@pytest.mark.parametrize("seed", seeds(1, proof=[2, 3]))
 def test_no_acknowledged_record_is_lost_with_the_controllers_memory(seed: int) -> None:
     run_restored(seed)
 

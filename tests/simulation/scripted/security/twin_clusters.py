@@ -12,7 +12,6 @@ each id that is drawn.
 from __future__ import annotations
 
 import random
-import sys
 from collections.abc import Iterator
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
@@ -264,11 +263,3 @@ class _Twin:
         if isinstance(value, bytes) and len(value) == len(b"?" * 16) and any(value):
             return self._ids.get(value, "another id")
         return bytes(value) if isinstance(value, memoryview) else value
-
-
-if __name__ == "__main__":
-    first, count = map(int, sys.argv[1:])
-    for number in range(first, first + count):
-        for name in USERS:
-            run_seed(number, name)
-        print(f"seed {number}: the same answers")

@@ -1,18 +1,13 @@
-"""Replicas lead in a drawn order, often alone, so that lineages are set aside and taken back again and again.
-
-`python -m tests.simulation.scripted.tiers.shuffled 1 20` tries twenty seeds.
-"""
+"""Replicas lead in a drawn order, often alone, so that lineages are set aside and taken back again and again."""
 
 from __future__ import annotations
-
-import sys
 
 import trio
 
 from barnabas.client.admin import Admin
 from tests.simulation.history.lineages import committed_records
 from tests.simulation.scripted.script import until
-from tests.simulation.scripted.tiers.disasters import PATIENCE, PLACE, TOPIC, run
+from tests.simulation.scripted.tiers.disasters import PATIENCE, PLACE, TOPIC
 from tests.simulation.scripted.tiers.rivals import send, settled
 from tests.simulation.world.disk import Loss
 
@@ -81,10 +76,3 @@ async def _read(archive):
     records = committed_records(archive.invariants.lineages.of(log))
     if wanted := [each for each in records if each[0] >= log.log_start_offset]:
         await archive.expect(wanted)
-
-
-if __name__ == "__main__":
-    first, count = map(int, sys.argv[1:])
-    for seed in range(first, first + count):
-        print(f"seed {seed}", flush=True)
-        run(seed, lead_in_any_order)

@@ -3,7 +3,6 @@
 import pytest
 
 from tests.simulation.scripted.tiers import disasters, power, rivals, shuffled
-from tests.support.tiers import sample
 
 SCRIPTS = (
     disasters.lose_only_replica,
@@ -18,12 +17,11 @@ SCRIPTS = (
 )
 
 
-@pytest.mark.parametrize("script", sample(SCRIPTS, every=3, rest=pytest.mark.long), ids=lambda script: script.__name__)
+@pytest.mark.parametrize("script", SCRIPTS, ids=lambda script: script.__name__)
 def test_the_bucket_keeps_the_records(script):
     disasters.run(1, script)
 
 
-@pytest.mark.long
 def test_a_run_with_a_bucket_is_the_same_each_time():
     digests = set()
 

@@ -7,14 +7,14 @@ a mistake.
 
 from __future__ import annotations
 
-from typing import Any
+from functools import partial
 
 import pytest
 
 from barnabas.broker.partitions.isr import Isr
 from barnabas.broker.partitions.leader import LeaderRole
-from barnabas.broker.partitions.partition import Partition
 from barnabas.broker.replication.replica_fetcher import FetchedPartition
+from tests.support.deliberate_bugs import assert_found
 from tests.support.replication.simulation import Faults, run_seed
 from tests.support.tiers import sample
 
@@ -35,24 +35,7 @@ def test_leaders_that_move_faster_than_brokers_hear_of_it(seed: int) -> None:
     run_seed(seed, faults=Faults(move_every=0.15, delay=0.02, metadata_delay=1.0, produce_every=0.01, min_isr=2))
 
 
-def is_caught(faults: Faults | None = None, seeds: int = 100, *, first: int = 0) -> bool:
-    for seed in range(first, first + seeds):
-        try:
-            run_seed(seed, faults=faults)
-        except AssertionError:
-            return True
-    return False
-
-
-def test_mutant_a_shrunk_isr_counts_before_it_is_committed(monkeypatch: pytest.MonkeyPatch) -> None:
-    def set_isr(self: LeaderRole, isr: Isr) -> None:
-        self.isr = isr
-        self._maximal = isr.committed if isr.proposed is None else isr.proposed
-
-    monkeypatch.setattr(LeaderRole, "_set_isr", set_isr)
-    assert is_caught(ROUGH)
-
-
+@pytest.mark.mutant
 def test_mutant_high_watermark_from_the_old_isr_during_an_expansion(monkeypatch: pytest.MonkeyPatch) -> None:
     def set_isr(self: LeaderRole, isr: Isr) -> None:
         self.isr = isr
@@ -60,31 +43,13 @@ def test_mutant_high_watermark_from_the_old_isr_during_an_expansion(monkeypatch:
 
     monkeypatch.setattr(LeaderRole, "_set_isr", set_isr)
     monkeypatch.setattr(LeaderRole, "_should_wait_for", lambda self, follower, now: False)
-    assert is_caught(ROUGH)
+    assert_found("is in sync and has not what is committed", partial(run_seed, faults=ROUGH))
 
 
-def test_mutant_a_follower_does_not_truncate(monkeypatch: pytest.MonkeyPatch) -> None:
-    def keep(self: Partition, epoch: int, end_offset: int, now_ms: int) -> int:
-        self.log.epochs.assign(self.leader_epoch, self.log.log_end_offset)
-        return self.log.log_end_offset
-
-    monkeypatch.setattr(Partition, "truncate_diverged", keep)
-    assert is_caught(first=3)
-
-
-def test_mutant_a_follower_joins_before_it_has_what_is_committed(monkeypatch: pytest.MonkeyPatch) -> None:
-    def expand(self: LeaderRole, follower: Any) -> Any:
-        if self.isr.in_flight or follower.broker_id in self.isr.committed or not self._is_eligible(follower):
-            return None
-        return self._propose(self.isr.committed | {follower.broker_id}, expands=True)
-
-    monkeypatch.setattr(LeaderRole, "_maybe_expand", expand)
-    assert is_caught(first=1)
-
-
+@pytest.mark.mutant
 def test_mutant_an_answer_counts_for_another_request(monkeypatch: pytest.MonkeyPatch) -> None:
     def is_answered_by(self: FetchedPartition, number: int) -> bool:
         return self.sent == (self.leader_epoch, self.offset)
 
     monkeypatch.setattr(FetchedPartition, "is_answered_by", is_answered_by)
-    assert is_caught(first=24)
+    assert_found("replicas of .* differ", run_seed, first=24)

@@ -30,7 +30,7 @@ def run(world, around=lambda request: request(), *, size=3, step=2):
             world.now_ms += 250_000
             driver.tick()
             written = insist(driver.flush).get(PLACE, 0)
-            assert world.numbers()[:written] == ALL[:written]
+            assert world.numbers()[:written] == ALL[:written], "flushed records are lost or repeated"
         world.now_ms += 600_000
         driver.tick()
         assert insist(driver.flush) == {PLACE: END}
@@ -123,10 +123,11 @@ def _take_over_without_publishing(self):
         ("take_over", _take_over_without_publishing, test_a_crash_before_any_request_loses_and_repeats_nothing),
     ],
 )
+@pytest.mark.mutant
 def test_those_tests_find_a_deliberate_bug(monkeypatch, method, bug, test):
     monkeypatch.setattr(Checkpoints, method, bug)
     run(World())
-    with pytest.raises(AssertionError):
+    with pytest.raises(AssertionError, match="flushed records are lost or repeated"):
         test()
 
 

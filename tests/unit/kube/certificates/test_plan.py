@@ -136,6 +136,7 @@ async def test_all_connect_at_each_moment_of_a_replacement(world, seed):
 
 
 @pytest.mark.long
+@pytest.mark.mutant
 async def test_a_plan_that_does_not_ask_the_nodes_is_caught(world, monkeypatch):
     monkeypatch.setattr(plan._Decision, "_behind", lambda _: [])
     with pytest.raises(AssertionError, match="distrust"):

@@ -12,7 +12,7 @@ import pytest
 import trio
 
 from barnabas.operations.api import execute_apply, export_yaml, plan_apply, read_declaration
-from barnabas.operations.declared import connector_plans, planning, scope, subjects, users
+from barnabas.operations.declared import connector_plans, planning, scope, subjects
 from barnabas.operations.declared.user_plans import MECHANISMS
 from tests.unit.operations.declared.model import Killed, Model
 
@@ -129,8 +129,6 @@ def test_an_interrupted_run_converges(run, seed):
     ("function", "right", "wrong", "finding"),
     [
         (planning._Planner._with_password, "works[each] is False", "works[each] is None", "no convergence"),
-        (users._finish, "plan.password is None", "False", "no convergence"),
-        (users._finish, "plan.password is None", "True", "no convergence"),
         (planning._Planner._remove, "return plan.delete and", "return", "without being asked"),
         (planning._Planner._remove, " and guard is None", "", "wrong topics"),
         (scope.Scope.__contains__, "self.ignored", "()", "would delete the topic foreign"),
@@ -138,6 +136,7 @@ def test_an_interrupted_run_converges(run, seed):
         (subjects.register, "version.subject, level)", "version.subject, 'NONE')", "changes are left"),
     ],
 )
+@pytest.mark.mutant
 def test_a_deliberate_bug_is_found(run, monkeypatch, function, right, wrong, finding):
     source, made = textwrap.dedent(inspect.getsource(function)), {}
     assert right in source

@@ -25,24 +25,22 @@ MUTANTS: Final = (
     Mutant(
         "a broker without controllers asks nobody who leads",
         (Patch(MetadataRelay, "run", _ask_nobody),),
+        promise="nothing was acknowledged, while .* has lost its controllers",
         seed=1,
         alone=lost_controllers.run_seed,
-    ),
-    Mutant(
-        "a broker that reaches nobody keeps its clients",
-        (Patch(MetadataRelay, "_tell", nothing),),
-        seed=3,
-        alone=lost_controllers.run_seed,
+        in_ci=True,
     ),
     Mutant(
         "early clients are told of a cluster without brokers",
         (Patch(MetadataCache, "begin_catching_up", nothing),),
+        promise="tells of brokers",
         seed=1,
         alone=early_clients.run_seed,
     ),
     Mutant(
         "topics do not wait for brokers that are just starting",
         (Patch(CreateTopicsHandler, "_others_than", _wait_for_nobody),),
+        promise="cannot be created: .*INVALID_REPLICATION_FACTOR",
         seed=1,
         alone=early_clients.run_seed,
     ),

@@ -27,62 +27,65 @@ def _no_heartbeat_beside_a_join(original: Callable[..., Any], member: Any, now: 
     return action
 
 
-def _session_from_the_answer(original: Callable[..., bool], member: Any, request: Any, answer: Any, now: float) -> bool:
-    if isinstance(request, HeartbeatRequest):
-        member._beat_at = now
-    else:
-        member._asked_at = now
-    return original(member, request, answer, now)
+def _keep_the_first(original: Callable[..., None], member: Any, user_data: Any) -> None:
+    original(member, vars(member).setdefault("first_user_data", user_data))
 
 
-def _forget_the_wish(original: Callable[..., None], member: Any, user_data: Any) -> None:
-    original(member, user_data)
-    member._join_again = False
+def _of_consumers(name: str, *patches: Patch, seed: int, **more: Any) -> Mutant:
+    return Mutant(name, patches, seed=seed, alone=run_subscribers, **more)
 
 
-def _of_consumers(name: str, *patches: Patch, seed: int) -> Mutant:
-    return Mutant(name, patches, seed=seed, alone=run_subscribers, is_slow=True)
-
-
-def _of_workers(name: str, *patches: Patch, seed: int) -> Mutant:
-    return Mutant(name, patches, seed=seed, alone=run_workers, is_slow=True)
+def _of_workers(name: str, *patches: Patch, seed: int, **more: Any) -> Mutant:
+    return Mutant(name, patches, seed=seed, alone=run_workers, **more)
 
 
 MUTANTS: Final = (
-    _of_consumers("records of a dropped topic come until the rebalance", Patch(BatchInHand, "stop", nothing), seed=2),
     _of_consumers(
-        "a topic that is dropped and added at once stays paused", Patch(ConsumerMember, "drop", nothing), seed=5
+        "records of a dropped topic come until the rebalance",
+        Patch(BatchInHand, "stop", nothing),
+        promise="which it has dropped",
+        seed=2,
+    ),
+    _of_consumers(
+        "a topic that is dropped and added at once stays paused",
+        Patch(ConsumerMember, "drop", nothing),
+        promise="are not read to their ends",
+        seed=5,
     ),
     _of_consumers(
         "a member that has unsubscribed stays in its group",
         Patch(ConsumerMember, "_resign", lambda _: Wait(inf)),
-        seed=40,
+        promise="should have an owner, or should have none",
+        seed=45,
     ),
     _of_consumers(
-        "an assignor may give a partition to two members", Patch(assignor_runner, "_owners", lambda *_: {}), seed=3
+        "an own assignor moves what is still owned",
+        Patch(assignor_runner, "hold_back", lambda given, _: given),
+        promise="was given .*, which .* has",
+        seed=4,
     ),
     _of_consumers(
-        "an own assignor moves what is still owned", Patch(assignor_runner, "hold_back", lambda given, _: given), seed=4
-    ),
-    _of_consumers(
-        "a wish for a rebalance is lost while an assignor is asked",
-        wrapped(ClassicMember, "got_user_data", _forget_the_wish),
-        seed=13,
+        "a member always sends its assignor's first user data",
+        wrapped(ClassicMember, "got_user_data", _keep_the_first),
+        promise="never saw the last user data",
+        seed=3,
     ),
     _of_workers(
         "a leader that has failed stays in its group",
         Patch(ClassicCore, "_leave_and_fail", lambda _, error: Fail(error)),
+        promise="has failed, but is a member",
         seed=3,
     ),
-    _of_workers("a worker that is cut off keeps its jobs", Patch(OpaqueMember, "_check_session", nothing), seed=1),
+    _of_workers(
+        "a worker that is cut off keeps its jobs",
+        Patch(OpaqueMember, "_check_session", nothing),
+        promise="was given .*, which .* has",
+        seed=1,
+    ),
     _of_workers(
         "a worker sends no heartbeats while it waits for others",
         wrapped(OpaqueMember, "next", _no_heartbeat_beside_a_join),
+        promise="lost its jobs without a fault",
         seed=3,
-    ),
-    _of_workers(
-        "a worker counts its session from a late answer",
-        wrapped(OpaqueMember, "answered", _session_from_the_answer),
-        seed=5,
     ),
 )

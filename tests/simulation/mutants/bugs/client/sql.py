@@ -42,34 +42,47 @@ def _only_here(local, count, guess):
     yield local or [0]
 
 
-_bug = partial(Mutant, alone=story.run_servers, is_slow=True)
+_bug = partial(Mutant, alone=story.run_servers)
 
 MUTANTS: Final = (
-    _bug("sql: two servers write the same command number", (Patch(TopicLog, "append_decided", _appends_plainly),), 3),
     _bug(
-        "sql: a statement that was overtaken is confirmed", (wrapped(CommandLog, "append", _believes_it_was_first),), 1
+        "sql: two servers write the same command number",
+        (Patch(TopicLog, "append_decided", _appends_plainly),),
+        4,
+        promise="The command at offset .* has the number",
+    ),
+    _bug(
+        "sql: a statement that was overtaken is confirmed",
+        (wrapped(CommandLog, "append", _believes_it_was_first),),
+        1,
+        promise="confirmed statements are not in the command topic",
     ),
     _bug(
         "sql: a query begins at the end that its task finds, not that of its statement",
         (wrapped(Supervisor, "_first_offsets", _forgets_the_starts), Patch(Roster, "_begin_of", lambda *_: "latest")),
         1,
+        promise="orders with the total",
     ),
     _bug(
         "sql: a server that has missed a DROP begins the query again",
         (Patch(Supervisor, "_first_offsets", _begins_without_asking),),
         1,
+        promise="has an order twice",
         alone=story.a_server_misses_a_drop,
+        in_ci=True,
     ),
     _bug(
         "sql: nobody finishes a clean-up that a crash has interrupted",
         (Patch(supervisor, "with_leftovers", _finds_nothing),),
         1,
+        promise="dropped queries have left",
         alone=story.all_servers_die_during_a_drop,
     ),
     _bug(
         "sql: a pull query looks only at its own server's partitions",
         (Patch(routing, "_rounds", _only_here),),
         1,
+        promise="pull queries got",
         alone=story.a_standby_answers_for_a_dead_owner,
     ),
 )

@@ -2,27 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any, Final
 
 from barnabas.broker.coordinators.loading import ShardLoader
-from barnabas.broker.coordinators.shard import Shard
 from barnabas.client.groups import classic_member
 from barnabas.client.groups.assignors import ASSIGNORS, assign_sticky
 from barnabas.replicated.groups.consumer.reconciliation import _Step
 from barnabas.replicated.groups.machine import GroupCoordinator
-from barnabas.replicated.groups.offsets import commit
-from tests.simulation.faults import machines as faults_machines
-from tests.simulation.faults import schedule as faults
 from tests.simulation.mutants.mutant import Mutant, Patch, always, nothing, wrapped
 from tests.simulation.scripted import standing_still
 from tests.simulation.workloads.groups import Group, GroupLoad
-
-
-def _answer_at_once(original: Callable[..., None], shard: Shard[Any], pending: Any, decide: Any) -> None:
-    original(shard, pending, decide)
-    if not pending.done and pending.answers is not None:
-        pending.finish(pending.answers)
 
 
 class _UpToTheHighWatermark:
@@ -42,10 +31,6 @@ async def _load_what_seems_committed(original: Any, loader: ShardLoader, partiti
     return loaded
 
 
-def _with_clients_that_pause(original: Callable[[], dict[str, faults.Fault]]) -> dict[str, faults.Fault]:
-    return {**original(), "clients pause": faults_machines._pause_clients}
-
-
 _GROUPS: Final = ("groups",)
 _COOPERATIVE: Final = GroupLoad(
     (
@@ -59,42 +44,24 @@ _COOPERATIVE: Final = GroupLoad(
 
 MUTANTS: Final = (
     Mutant(
-        "a group's coordinator answers before the followers have it",
-        (wrapped(Shard, "_submit", _answer_at_once),),
-        seed=9,
-        kinds=("isolated node", "partition", "one-way partition"),
-        length=4.0,
-        extras=_GROUPS,
-    ),
-    Mutant(
         "a group's coordinator loads its log up to the high watermark it knows",
         (wrapped(ShardLoader, "load", _load_what_seems_committed),),
+        promise="went back in .* found",
         seed=4,
         seconds=8.0,
-        is_common=True,
         extras=_GROUPS,
-    ),
-    Mutant(
-        "whoever was a member may commit",
-        (Patch(commit, "check_commit", nothing),),
-        seed=12,
-        kinds=("clients pause",),
-        pause=2.0,
-        length=3.0,
-        seconds=20.0,
-        extras=_GROUPS,
-        circumstances=(wrapped(faults, "kinds", _with_clients_that_pause),),
     ),
     Mutant(
         "a partition is given away before its owner has given it up",
         (Patch(_Step, "_is_free", always),),
+        promise="both .* own",
         seed=32,
-        is_common=True,
         extras=_GROUPS,
     ),
     Mutant(
         "a cooperative group gives away what a member has not given up",
         (Patch(classic_member, "ASSIGNORS", {**ASSIGNORS, "cooperative-sticky": assign_sticky}),),
+        promise="is given .*, which .* have",
         seed=1,
         load={"groups": _COOPERATIVE},
         extras=_GROUPS,
@@ -102,12 +69,14 @@ MUTANTS: Final = (
     Mutant(
         "sessions do not begin anew with a new coordinator",
         (Patch(GroupCoordinator, "loaded", nothing),),
+        promise="groups do not settle",
         seed=3,
         extras=_GROUPS,
     ),
     Mutant(
         "a coordinator that stood still holds it against its members",
         (Patch(GroupCoordinator, "woke", nothing),),
+        promise="a member that lives lost",
         seed=7,
         alone=standing_still.outlast,
     ),

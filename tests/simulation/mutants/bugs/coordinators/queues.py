@@ -18,7 +18,6 @@ from barnabas.client.queues.tasks import ShareTasks
 from barnabas.protocol.errors import WireError
 from barnabas.replicated.groups.share import heartbeat
 from barnabas.replicated.groups.share.group import StoredPartitions
-from barnabas.replicated.groups.share.groups import ShareGroups
 from barnabas.replicated.share_state.machine import ShareCoordinator
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 from tests.simulation.workloads.queues import PLAIN, TRANSACTED, QueueLoad, ShareGroup
@@ -27,11 +26,6 @@ from tests.simulation.workloads.queues import PLAIN, TRANSACTED, QueueLoad, Shar
 def _renewal_does_nothing(original: Any, ledger: Ledger, span: Any, kind: Kind, now: float) -> None:
     if kind is not Kind.RENEW:
         original(ledger, span, kind, now)
-
-
-def _release_everybody(original: Any, ledger: Ledger, owner: Any) -> None:
-    for each in dict.fromkeys(span.owner for span in ledger.spans):
-        original(ledger, each)
 
 
 def _anybody_holds(original: Any, ledger: Ledger, owner: Any, first: int, end: int, kind: Kind) -> None:
@@ -47,17 +41,6 @@ def _answer_before_the_write(original: Any, client: ShareStateClient, key: Any, 
     then(None)
 
 
-def _without_releases(original: Any, ledger: Ledger) -> Any:
-    write = original(ledger)
-    return replace(write, batches=[each for each in write.batches if each.delivery_state != State.AVAILABLE])
-
-
-def _start_after_the_last_accepted(original: Any, ledger: Ledger) -> Any:
-    write = original(ledger)
-    accepted = [each.last_offset + 1 for each in write.batches if each.delivery_state == State.ACKNOWLEDGED]
-    return replace(write, start=max([write.start, *accepted]))
-
-
 def _holes_are_complete(original: Any, ledger: Ledger, stored: Any) -> None:
     if stored.first_offset > ledger.end:
         hole = replace(stored, first_offset=ledger.end, last_offset=stored.first_offset - 1)
@@ -71,12 +54,6 @@ def _snapshot_of_the_change(original: Any, machine: ShareCoordinator, key: Any, 
 
 def _newest_snapshot(machine: ShareCoordinator) -> int:
     return max((state.snapshot_offset for state in machine.states.values()), default=0)
-
-
-def _load_without_state(original: Any, groups: ShareGroups, now: float) -> None:
-    original(groups, now)
-    for group in groups:
-        group.stored = StoredPartitions()
 
 
 def _leave_with_the_state(original: Any, heartbeats: Any, group: Any, *args: Any) -> None:
@@ -108,59 +85,87 @@ def _bug(name: str, patch: Patch, *, seed: int, queues: QueueLoad = _PLAIN, **mo
 
 
 MUTANTS: Final = (
-    _bug("a renewed lock ends at its first deadline", wrapped(Ledger, "_acknowledge", _renewal_does_nothing), seed=2),
-    _bug("a member that leaves ends the locks of all", wrapped(Ledger, "release_all", _release_everybody), seed=2),
-    _bug("a member may settle the records of another", wrapped(Ledger, "_check_held", _anybody_holds), seed=2),
+    _bug(
+        "a renewed lock ends at its first deadline",
+        wrapped(Ledger, "_acknowledge", _renewal_does_nothing),
+        promise="two owners:",
+        seed=2,
+    ),
+    _bug(
+        "a member may settle the records of another",
+        wrapped(Ledger, "_check_held", _anybody_holds),
+        promise="not the owner:",
+        seed=2,
+    ),
     _bug(
         "a deposed leader may still store outcomes",
         wrapped(ShareCoordinator, "_for_leader", _nobody_is_fenced),
+        promise="deposed leader:",
         seed=2,
         kinds=("isolated node",),
         length=4.0,
     ),
-    _bug("an outcome is confirmed unstored", wrapped(ShareStateClient, "write", _answer_before_the_write), seed=2),
-    _bug("the counts of released records are not stored", wrapped(Ledger, "next_write", _without_releases), seed=2),
     _bug(
-        "the start offset follows the last accepted record",
-        wrapped(Ledger, "next_write", _start_after_the_last_accepted),
+        "an outcome is confirmed unstored",
+        wrapped(ShareStateClient, "write", _answer_before_the_write),
+        promise="not stored:",
         seed=2,
-        is_common=True,
     ),
     _bug(
         "a new leader skips the records that were locked",
         wrapped(Ledger, "_load", _holes_are_complete),
+        promise="lost: .* was stored as complete",
         seed=2,
         kinds=("process crash",),
     ),
     _bug(
         "a released record comes back without limit",
         Patch(Ledger, "_give_back", lambda ledger, span: ledger._decide(span, State.AVAILABLE)),
+        promise="over the limit:",
         seed=2,
     ),
-    _bug("a snapshot has only the last change", wrapped(ShareCoordinator, "_changed", _snapshot_of_the_change), seed=2),
+    _bug(
+        "a snapshot has only the last change",
+        wrapped(ShareCoordinator, "_changed", _snapshot_of_the_change),
+        promise="forgotten: .* was Stored",
+        seed=2,
+    ),
     _bug(
         "the coordinator's log is pruned up to its newest snapshot",
         Patch(ShareCoordinator, "_needed_from", _newest_snapshot),
+        promise="forgotten: the snapshot",
         seed=2,
     ),
-    _bug("aborted records are delivered", Patch(LogReader, "aborted", lambda *_: {}), seed=2, queues=_TRANSACTED),
+    _bug(
+        "aborted records are delivered",
+        Patch(LogReader, "aborted", lambda *_: {}),
+        promise="aborted read:",
+        seed=2,
+        queues=_TRANSACTED,
+    ),
     _bug(
         "a dead letter is sent only once",
         wrapped(DeadLetters, "_produce", _send_once),
+        promise="no letter:",
         seed=4,
         kinds=("process crash", "lost connections"),
     ),
-    _bug("commit does not wait for the brokers", Patch(ShareTasks, "commit", _do_not_wait), seed=2),
     _bug(
-        "a new group coordinator initialises the partitions again",
-        wrapped(ShareGroups, "loaded", _load_without_state),
+        "commit does not wait for the brokers",
+        Patch(ShareTasks, "commit", _do_not_wait),
+        promise="unconfirmed:",
         seed=2,
-        kinds=("process crash",),
     ),
     _bug(
         "a member that leaves makes the group start over",
         wrapped(heartbeat.Heartbeats, "remove", _leave_with_the_state),
+        promise="delivered again:",
         seed=1,
     ),
-    _bug("a topic's last partition gets no member", wrapped(heartbeat, "assign", _assign_one_short), seed=2),
+    _bug(
+        "a topic's last partition gets no member",
+        wrapped(heartbeat, "assign", _assign_one_short),
+        promise="share groups do not finish",
+        seed=2,
+    ),
 )

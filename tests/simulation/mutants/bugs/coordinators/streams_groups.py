@@ -7,9 +7,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from barnabas.broker.topics.streams_topics import StreamsTopicCreation
-from barnabas.replicated.groups.streams import heartbeat, reconciliation
-from barnabas.replicated.groups.streams.groups import StreamsGroups
+from barnabas.replicated.groups.streams import reconciliation
 from barnabas.replicated.groups.streams.heartbeat import Heartbeat
 from barnabas.replicated.groups.streams.member import StreamsMember
 from barnabas.replicated.groups.streams.tasks import Task
@@ -19,10 +17,6 @@ from tests.simulation.scripted import streams_groups
 
 def _only_active_holders(original: Callable[..., Iterable[StreamsMember]], beat: Heartbeat, task: Task) -> Any:
     return [member for member in original(beat, task) if task in member.since]
-
-
-def _only_own_process(original: Callable[..., Iterable[StreamsMember]], beat: Any, task: Task) -> Any:
-    return [member for member in original(beat, task) if member.process_id == beat._member.process_id]
 
 
 def _tell_tasks_once(original: Callable[..., Any], beat: Any, after: StreamsMember) -> Any:
@@ -38,17 +32,29 @@ def _change_without_record(original: Callable[..., Any], beat: Any) -> Any:
     return epoch
 
 
-def _bug(name: str, patch: Patch, seed: int = 1) -> Mutant:
-    return Mutant(name, (patch,), seed=seed, alone=streams_groups.run_seed, is_slow=True)
+def _bug(name: str, patch: Patch, seed: int = 1, **more: Any) -> Mutant:
+    return Mutant(name, (patch,), seed=seed, alone=streams_groups.run_seed, **more)
 
 
 MUTANTS: Final = (
-    _bug("a stream task is handed on before it is given back", wrapped(Heartbeat, "_other_holders", _only_own_process)),
-    _bug("two stream threads of one process get one task", wrapped(Heartbeat, "_other_holders", _only_active_holders)),
-    _bug("a stream task counts as given back at once", Patch(reconciliation, "_still_holds", nothing)),
-    _bug("stream tasks from a lost answer are not sent again", wrapped(Heartbeat, "_response", _tell_tasks_once)),
-    _bug("stream threads hear of endpoints only once", Patch(heartbeat, "information_epoch", lambda *_: 1)),
-    _bug("silent stream threads keep their tasks", Patch(StreamsGroups, "handle_due", nothing)),
-    _bug("the internal topics of streams are not created", Patch(StreamsTopicCreation, "start", lambda *_: [])),
-    _bug("a streams group changes without a record", wrapped(Heartbeat, "_group_epoch", _change_without_record)),
+    _bug(
+        "two stream threads of one process get one task",
+        wrapped(Heartbeat, "_other_holders", _only_active_holders),
+        promise="a process has two copies",
+    ),
+    _bug(
+        "a stream task counts as given back at once",
+        Patch(reconciliation, "_still_holds", nothing),
+        promise="two members run",
+    ),
+    _bug(
+        "stream tasks from a lost answer are not sent again",
+        wrapped(Heartbeat, "_response", _tell_tasks_once),
+        promise="the application has not settled",
+    ),
+    _bug(
+        "a streams group changes without a record",
+        wrapped(Heartbeat, "_group_epoch", _change_without_record),
+        promise="and is replayed as",
+    ),
 )

@@ -20,15 +20,16 @@ MUTANTS: Final = (
     Mutant(
         "a delegation token that was ended is still there",
         (wrapped(UsersImage, "changed_by", _keep_tokens),),
+        promise="was renewed after its end",
         seed=1,
         alone=logins.run_seed,
-        is_slow=True,
+        in_ci=True,
     ),
     Mutant(
         "logins are renewed when they have ended",
         (Patch(handshake, "_SHARE_OF_LIFETIME", 1.1),),
+        promise="somebody was turned away",
         seed=1,
         alone=logins.run_seed,
-        is_slow=True,
     ),
 )

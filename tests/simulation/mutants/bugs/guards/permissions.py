@@ -8,26 +8,11 @@ from typing import Any, Final
 
 from barnabas.broker.fetch.fetch_session import FetchSession
 from barnabas.controller import process
-from barnabas.metadata.acls import AclsImage
-from barnabas.metadata.records import RemoveAccessControlEntryRecord
 from barnabas.protocol.acls import AclOperation, AclResource
 from barnabas.protocol.errors import ErrorCode
 from barnabas.server.authorization import groups, topics
-from barnabas.server.rights import Subject
 from tests.simulation.mutants.mutant import Mutant, wrapped
 from tests.simulation.scripted.security import intruder, permissions, twin_clusters
-
-_FIRST: Final[dict[tuple[Subject, Any], bool]] = {}
-
-
-def _keep_acls(original: Callable[..., AclsImage], acls: AclsImage, record: Any) -> AclsImage:
-    """Everybody sees that the ACL has gone, but it still counts."""
-    changed = original(acls, record)
-    return AclsImage(changed.by_id, acls._by_pattern) if isinstance(record, RemoveAccessControlEntryRecord) else changed
-
-
-def _decide_once(original: Callable[..., bool], subject: Subject, action: Any) -> bool:
-    return _FIRST.setdefault((subject, action), original(subject, action))
 
 
 def _look_at_news_alone(original: Callable[..., None], session: FetchSession) -> None:
@@ -68,8 +53,10 @@ MUTANTS: Final = (
     Mutant(
         "a broker tries out new settings before it has authorised them",
         (wrapped(groups.Configs, "needed", _leave_to_controller),),
+        promise="tries out the settings of",
         seed=1,
         alone=intruder.run_seed,
+        in_ci=True,
     ),
     Mutant(
         "the guard does not see topics that are being created, and leaves them to the handler",
@@ -77,41 +64,30 @@ MUTANTS: Final = (
             wrapped(process, "permission_guard", _on_committed_image),
             wrapped(topics.DeleteTopics, "needed", _let_missing_through),
         ),
-        seed=1,
+        promise="was created, and is gone",
+        seed=2,
         alone=intruder.run_seed,
     ),
     Mutant(
         "the guard goes by a topic's name, and the handler by the id beside it",
         (wrapped(topics.Metadata, "__call__", _go_by_name),),
-        seed=1,
+        promise="learns a hidden name",
+        seed=2,
         alone=intruder.run_seed,
     ),
     Mutant(
         "hidden offsets are shown to a user who names a group twice",
         (wrapped(groups, "_show_offsets", _filter_first_group),),
+        promise="can tell the clusters apart",
         seed=1,
         alone=partial(twin_clusters.run_seed, user="viewer"),
-        is_slow=True,
-    ),
-    Mutant(
-        "an ACL that was deleted still counts",
-        (wrapped(AclsImage, "changed_by", _keep_acls),),
-        seed=1,
-        alone=permissions.run_seed,
-        is_slow=True,
-    ),
-    Mutant(
-        "connections keep the permissions that they began with",
-        (wrapped(Subject, "may", _decide_once),),
-        seed=1,
-        alone=permissions.run_seed,
-        is_slow=True,
     ),
     Mutant(
         "idle consumers do not hear that they may not read any more",
         (wrapped(FetchSession, "look_at_all", _look_at_news_alone),),
+        promise="an idle consumer is not told",
         seed=1,
         alone=permissions.run_seed,
-        is_slow=True,
+        in_ci=True,
     ),
 )

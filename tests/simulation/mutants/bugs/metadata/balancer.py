@@ -20,8 +20,8 @@ from tests.simulation.scripted.controllers import disturbed_balancer
 from tests.simulation.workloads.balancer import BalancerLoad
 
 _LOAD: Final = {"topic_pause": 0.5, "producers": 3, "features": frozenset[str]()}
-_common = partial(Mutant, is_common=True, replicas=(2, 1), load=_LOAD, extras=("balancer",))
-_disturbed = partial(Mutant, alone=disturbed_balancer.run, is_slow=True)
+_common = partial(Mutant, replicas=(2, 1), load=_LOAD, extras=("balancer",))
+_disturbed = partial(Mutant, alone=disturbed_balancer.run)
 _SLOW: Final = BalancerLoad(at_once=1, absent_ms=1000, rate=5000)
 """Moves take long, so that much happens meanwhile."""
 
@@ -78,6 +78,7 @@ MUTANTS: Final = (
     _common(
         "the balancer replaces no broker that is gone",
         (wrapped(balancer, "_brokers", _wait_for_brokers_that_are_gone),),
+        promise="has not come to rest .* still has a replica",
         seed=11,
         seconds=1.5,
         circumstances=(Patch(balancing, "_REST_SECONDS", 15.0),),
@@ -85,16 +86,19 @@ MUTANTS: Final = (
     _common(
         "the balancer moves partitions to a drained broker",
         (wrapped(balancer, "_brokers", _fill_drained_brokers),),
+        promise="began to move .*, which is drained",
         seed=34,
     ),
     _common(
         "the balancer moves partitions to and fro",
         (Patch(balancer, "balance", _always_find_something),),
+        promise="began to move .*, after .* moves of",
         seed=14,
     ),
     Mutant(
         "the balancer begins a cancelled move again at once",
         (Patch(Balancer, "_may_move", _may_always_move),),
+        promise="again, which was cancelled",
         seed=3,
         replicas=(1, 1),
         settings=_SLOW.settings,
@@ -110,16 +114,19 @@ MUTANTS: Final = (
             wrapped(Balancer, "decide", _wait_for_own_moves_only),
             wrapped(Balancer, "_may_move", _may_move_unless_it_does),
         ),
+        promise="began to move .*, while .* moved:",
         seed=1,
     ),
     _disturbed(
         "the balancer moves partitions while replicas are out of sync",
         (wrapped(balancer, "_reason_to_wait", _wait_for_no_replica),),
+        promise="began to move .* was not in sync",
         seed=1,
     ),
     _disturbed(
         "the balancer waits for ever for a broker that is gone",
         (Patch(Balancer, "_stuck", _take_nothing_back),),
+        promise="a partition stays on",
         seed=1,
     ),
 )

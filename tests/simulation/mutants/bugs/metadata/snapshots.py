@@ -23,14 +23,15 @@ MUTANTS: Final = (
     Mutant(
         "snapshots lack the settings of topics",
         (wrapped(ConfigsImage, "records", _without_configs),),
+        promise="has another image at offset",
         seed=15,
-        is_common=True,
         kinds=QUORUM,
         settings=OFTEN,
     ),
     Mutant(
         "snapshots forget the earlier epochs of the quorum",
         (Patch(LogEpochs, "then", lambda epochs, later, end_offset: LogEpochs((1,), (0,))),),
+        promise="leads as if it lacked nothing",
         seed=2,
         kinds=QUORUM,
         settings=OFTEN,

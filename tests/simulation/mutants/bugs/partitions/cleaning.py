@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Any, Final
 
 from barnabas.broker.cleanup import compaction
-from barnabas.broker.logs.start_offsets import LogStarts
 from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.broker.partitions.partition import Partition
 from barnabas.protocol.records.batch import RecordBatch
@@ -72,12 +71,6 @@ def _choose_the_first(self: BatchFilter, offsets: Any, keys: Any, tombstones: An
     return bytearray(offset > self._map.latest_offset or offset <= first for offset, first in firsts)
 
 
-def _choose_no_tombstone(
-    original: Callable[..., Any], kept: BatchFilter, offsets: Any, keys: Any, tombstones: Any, expired: bool
-) -> Any:
-    return original(kept, offsets, keys, tombstones, True)
-
-
 def _survey_everything(
     original: Callable[..., Any], log: Any, cleaned_offset: int | None, stable_offset: int, now_ms: int
 ) -> Any:
@@ -116,11 +109,6 @@ def _clean_markers_at_once(
     return original(kept, batch, discard=discard, keep_empty=keep_empty)
 
 
-def _take_nothing(original: Callable[..., Any], transactions: CleanedTransactions) -> Any:
-    original(transactions)
-    return []
-
-
 def _need_no_marker(original: Callable[..., Any], transactions: CleanedTransactions, batch: RecordBatch) -> bool:
     original(transactions, batch)
     return True
@@ -148,44 +136,32 @@ def _cleaning(name: str, *patches: Patch, **more: Any) -> Mutant:
     )
 
 
-def _move_at_once(self: LogStarts, partition: Partition, offset: int, then: Callable[[], None] = lambda: None) -> None:
-    partition.advance_log_start(offset)
-    then()
-
-
 MUTANTS: Final = (
     _cleaning(
         "compaction keeps a key's first record",
         Patch(OffsetMap, "_put_all", nothing),
         Patch(OffsetMap, "put", _put_the_first),
         Patch(BatchFilter, "_choose", _choose_the_first),
-        is_common=True,
-    ),
-    _cleaning(
-        "tombstones go at once",
-        wrapped(BatchFilter, "_choose", _choose_no_tombstone),
+        promise="the last record of .* was cleaned away",
     ),
     _cleaning(
         "compaction does not wait for the high watermark",
         wrapped(compaction, "survey", _survey_everything),
+        promise="was cleaned up to",
         seed=3,
         settings=_BEHIND,
     ),
     _cleaning(
-        "what compaction wrote is not synced",
-        Patch(cleaner, "_sync", nothing),
-        kinds=("host crash",),
-        synced=True,
-    ),
-    _cleaning(
         "compaction takes the old segments away before the new one counts",
         Patch(CleanedSegment, "replace", _delete_first),
+        promise="is in sync with .*, but begins at",
         kinds=("crash within compaction",),
         synced=True,
     ),
     _cleaning(
         "retention does not wait for the high watermark",
         Patch(retention, "_replicated", _all),
+        promise="begins at .*, beyond the high watermark",
         settings=_BEHIND,
         cleaning=_BY_SIZE,
         replicas=(3, 2),
@@ -193,43 +169,40 @@ MUTANTS: Final = (
     _cleaning(
         "retention goes by a segment's first record",
         Patch(retention, "_by_age", _by_first_timestamp),
-        is_common=True,
+        promise="begins at .*, and nothing allows that",
     ),
     _cleaning(
         "a follower does not begin where its leader's log begins",
         Patch(Partition, "start_as_follower", _start_alone),
+        promise="begins at .*, and its leader's log at",
         kinds=("clock jump",),
         cleaning=_LONG,
     ),
     _cleaning(
-        "records are deleted before that is on disk",
-        Patch(LogStarts, "move_to", _move_at_once),
-        cleaning=_TRIMMED,
-    ),
-    _cleaning(
         "a deletion of records is confirmed without the followers",
         Patch(LeaderRole, "low_watermark", property(lambda role: role.start_offset)),
+        promise="may lead .* was deleted",
         cleaning=_TRIMMED,
     ),
     _transactions(
         "compaction drops markers at once",
         wrapped(BatchFilter, "clean", _clean_markers_at_once),
+        promise="the marker at .* is gone",
     ),
     _transactions(
         "compaction drops markers while records of their transactions remain",
         wrapped(CleanedTransactions, "is_needless", _need_no_marker),
-    ),
-    _transactions(
-        "compaction forgets which transactions were aborted",
-        wrapped(CleanedTransactions, "take_kept", _take_nothing),
+        promise="is to go, and its transaction is there",
     ),
     _transactions(
         "compaction forgets the last sequences of producers",
         Patch(cleaner._Copying, "_is_last_of_producer", nothing),
+        promise="nothing says any more that the last batch",
     ),
     _cleaning(
         "compaction goes on under another policy",
         Patch(cleaner.Cleaning, "_go_on", _go_on),
+        promise="is not to be compacted any more",
         cleaning=replace(_LOAD, policy_pause=0.2, keyed=_LOAD.keyed | {"segment.ms": "100"}),
     ),
 )

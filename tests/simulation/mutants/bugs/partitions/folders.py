@@ -22,15 +22,15 @@ MUTANTS: Final = (
     Mutant(
         "a log that the metadata do not know is removed",
         (Patch(LogOwnership, "is_given_up", always),),
+        promise="files that nobody decided to delete",
         seed=1,
-        is_common=True,
         kinds=("foreign folders",),
     ),
     Mutant(
         "a log counts as empty when one of its files cannot be looked at",
         (wrapped(segment_swap, "_files", _see_nothing),),
+        promise="anew because it could not look at",
         seed=1,
-        is_common=True,
         kinds=("unplugged segment",),
     ),
 )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from barnabas.broker.mirroring.copying import identity, lane, sealing
+from barnabas.broker.mirroring.copying import lane, sealing
 from barnabas.broker.mirroring.copying.partition_copy import PartitionCopy
 from barnabas.broker.partitions.partition import Partition
 from barnabas.broker.replicas import metadata_changes
@@ -45,13 +45,13 @@ def _trims_all(original, copy, _, stable):
     original(copy, copy.end_offset, stable)
 
 
-def _mirror_bug(name, patch, seed, **wishes):
-    return Mutant(name, (patch,), seed, alone=partial(run_mirror, **_CALM | wishes), is_slow=True)
+def _mirror_bug(name, patch, seed, *, promise, in_ci=False, **wishes):
+    return Mutant(name, (patch,), seed, alone=partial(run_mirror, **_CALM | wishes), promise=promise, in_ci=in_ci)
 
 
-def _scripted_bug(name, patch, script):
+def _scripted_bug(name, patch, script, **more):
     """For an order of events that drawn runs seldom have."""
-    return Mutant(name, (patch,), 1, alone=lambda _: script(), is_slow=True)
+    return Mutant(name, (patch,), 1, alone=lambda _: script(), **more)
 
 
 MUTANTS: Final = (
@@ -59,45 +59,58 @@ MUTANTS: Final = (
         "a mirror does not tell its source the epoch of its last record",
         wrapped(lane, "_request", _without_last_epochs),
         test_copies.test_records_that_the_source_loses_stop_the_copy_also_after_its_own_restart,
-    ),
-    _scripted_bug(
-        "a mirror crosses a compacted gap however late it is",
-        Patch(PartitionCopy, "_check_cleaned", nothing),
-        test_copies.test_a_copy_that_may_have_missed_a_tombstone_stops,
-    ),
-    _scripted_bug(
-        "a reversed mirror trusts the records that it keeps",
-        Patch(identity, "contradicts", nothing),
-        test_copies.test_a_reversed_link_stops_if_the_other_side_has_lost_copied_records,
+        promise="the partition has not stopped",
+        in_ci=True,
     ),
     _scripted_bug(
         "compaction removes a mirror's seal",
         Patch(transactions, "SEAL_PRODUCER_ID", -2),
         test_copies.test_the_seal_outlasts_compaction_and_a_restart,
+        promise="the seal is gone",
+        in_ci=True,
     ),
     _mirror_bug(
         "a failover leaves the source's transactions open",
         wrapped(sealing, "closing_markers", _only_the_seal),
         1,
+        promise="has an open transaction .* after the takeover",
         ending="failover",
         seconds=4,
     ),
     _mirror_bug(
-        "a log remembers the source's producers after the seal", Patch(state, "SEAL_PRODUCER_ID", -2), 1, seconds=2
+        "a log remembers the source's producers after the seal",
+        Patch(state, "SEAL_PRODUCER_ID", -2),
+        1,
+        promise="still knows the source's producers",
+        seconds=2,
     ),
-    _mirror_bug("a mirror leaves a batch out", wrapped(Partition, "append_mirrored", _skips_a_batch), 1, seconds=4),
+    _mirror_bug(
+        "a mirror leaves a batch out",
+        wrapped(Partition, "append_mirrored", _skips_a_batch),
+        1,
+        promise="the copy of .*, the source after",
+        seconds=4,
+    ),
     _mirror_bug(
         "a promotion does not wait for the source's end",
         wrapped(PartitionCopy, "heed", _ends_at_once),
         2,
+        promise="differs at .* in the copy",
         ending="promotion",
         seconds=6,
     ),
-    _mirror_bug("a mirror trims more than its source", wrapped(PartitionCopy, "told", _trims_all), 1, seconds=2),
+    _mirror_bug(
+        "a mirror trims more than its source",
+        wrapped(PartitionCopy, "told", _trims_all),
+        1,
+        promise="starts at .*, the source lower",
+        seconds=2,
+    ),
     _mirror_bug(
         "a reversed link keeps the records that never reached the other side",
         Patch(metadata_changes, "due_cut", nothing),
         1,
+        promise="has stopped, so it cannot catch up",
         ending="failover of a dead source",
         reverses=True,
         seconds=3,

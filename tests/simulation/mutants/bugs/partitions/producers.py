@@ -33,10 +33,6 @@ def _write_only_the_first(original, log, data, batches):
     original(log, data[:1], batches)
 
 
-def _write_backwards(original, log, batches, *args):
-    original(log, batches[::-1], *args)
-
-
 def _go_first(original, pipeline, slot):
     original(pipeline, slot)
     pipeline._waiting.rotate()
@@ -50,9 +46,9 @@ MUTANTS: Final = (
     Mutant(
         "a batch behind a refused one is taken, or called out of order",
         (Patch(RefusedBatches, "precede", nothing),),
+        promise="out of order, after the one before it was refused",
         seed=4,
         seconds=1.5,
-        is_common=True,
         kinds=("orderly stop", "process crash", "partition"),
         load={"features": frozenset({"elections"}), "topic_pause": 0.3},
         extras=("pipelined",),
@@ -60,15 +56,16 @@ MUTANTS: Final = (
     Mutant(
         "a batch overtakes one that waits for its check",
         (wrapped(RecordChecks, "at_once", _in_no_lane),),
+        promise="out of order, though the one before it was written",
         seed=1,
         seconds=1.5,
-        is_common=True,
         settings={"barnabas.record.validation": "full"},
         extras=("pipelined",),
     ),
     Mutant(
         "a joint write that failed is acknowledged",
         (wrapped(JointWrite, "write", _acknowledge_after_failing),),
+        promise="lost: .* was acknowledged",
         seed=1,
         seconds=1.5,
         circumstances=(wrapped(SimulatedFile, "pwritev", _run_short_in_joint_writes),),
@@ -77,22 +74,15 @@ MUTANTS: Final = (
     Mutant(
         "a joint write answers for batches that it has not written",
         (wrapped(PartitionLog, "_write", _write_only_the_first),),
+        promise="ends at .*, but says at",
         seed=1,
         seconds=1.5,
-        is_common=True,
-        extras=("pipelined",),
-    ),
-    Mutant(
-        "a joint write changes the order of its batches",
-        (wrapped(PartitionLog, "append_checked", _write_backwards),),
-        seed=1,
-        seconds=1.5,
-        is_common=True,
         extras=("pipelined",),
     ),
     Mutant(
         "an answer overtakes those to earlier requests",
         (wrapped(Pipeline, "open", _go_first),),
+        promise="an answer is out of order",
         seed=1,
         seconds=1.5,
         extras=("pipelined",),

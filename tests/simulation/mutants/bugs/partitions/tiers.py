@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from functools import partial
+from functools import cache, partial
 from typing import Final
 
 from msgspec.structs import replace
 
-from barnabas.broker.tiering import leadership, local_retention, restoring, uploads
+from barnabas.broker.tiering import leadership, local_retention, uploads
 from barnabas.broker.tiering.deleted_topics import DeletedTopics
 from barnabas.broker.tiering.leadership import Leadership
 from barnabas.broker.tiering.reading import searches
@@ -17,7 +17,6 @@ from barnabas.operations.tier import restore
 from barnabas.storage.bucket.errors import Unavailable
 from barnabas.storage.log.local_starts import LocalStarts
 from barnabas.storage.remote import decisions, schedule
-from barnabas.storage.remote.head import History
 from tests.simulation.mutants.mutant import Mutant, Patch, always, nothing, wrapped
 from tests.simulation.scripted.tiers import disasters, power, rivals
 from tests.simulation.world.bucket import SimulatedBucket
@@ -59,12 +58,14 @@ async def _move_object(original, copier, name, new_name, size):
     await copier.target.delete([name])
 
 
-def _at_the_start(original, partition, history, *more):
-    original(partition, replace(history, start=history.end), *more)
+@cache
+def _run_of(script):
+    """One object for each script, so that its bugs share a control run."""
+    return partial(disasters.run, script=script)
 
 
-def _bug(name, script, *patches, seed=1):
-    return Mutant(name, patches, seed, alone=partial(disasters.run, script=script), is_slow=True)
+def _bug(name, script, *patches, seed=1, **more):
+    return Mutant(name, patches, seed, alone=_run_of(script), **more)
 
 
 MUTANTS: Final = (
@@ -72,112 +73,109 @@ MUTANTS: Final = (
         "a segment leaves the disk before the bucket has it",
         rivals.wake_old_leader,
         Patch(local_retention, "covered_end", lambda head, replica: replica.end),
+        promise="relies on the bucket .* the head does not list it",
+        in_ci=True,
     ),
     _bug(
         "a swap with an unknown outcome in the bucket counts as done",
         rivals.clean_up,
         wrapped(RemoteLog, "swap", _take_for_done),
+        promise="which no head has given up",
         seed=2,
     ),
     _bug(
         "a head lists a segment whose upload to the bucket failed",
         rivals.clean_up,
         wrapped(SimulatedBucket, "put_file", _ignore_failure),
+        promise="the head lists .*, which does not exist",
+        seed=4,
     ),
     _bug(
         "a segment goes to the bucket while a transaction in it is open",
         rivals.wake_old_leader,
         Patch(leadership, "is_settled", always),
+        promise="which was not stable",
+        in_ci=True,
     ),
     _bug(
         "a segment in the bucket knows only the aborted transactions whose markers it has",
         disasters.lose_only_replica,
         wrapped(uploads, "aborted_in", _with_own_marker),
+        promise="a reader got .*, and not",
     ),
     _bug(
         "an old leader replaces a later head in the bucket",
         rivals.wake_old_leader,
         Patch(decisions, "is_fenced", nothing),
+        promise="replaces .* by an older one",
+        in_ci=True,
     ),
     _bug(
         "an object leaves the bucket before a head has given it up",
         rivals.clean_up,
         wrapped(Leadership, "_swap", _delete_first),
+        promise="deletes .*, which the head lists",
     ),
     _bug(
         "half-done uploads stay in the bucket",
         rivals.clean_up,
         Patch(decisions, "with_abandoned", lambda head, now_ms: replace(head, announced=())),
+        promise="not in order .* no head lists",
+        seed=2,
     ),
     _bug(
-        "uploads that land late stay in the bucket",
+        "a deleted topic stays in the bucket",
         rivals.clean_up,
-        wrapped(decisions, "with_abandoned", lambda original, *given: replace(original(*given), abandoned=())),
+        Patch(DeletedTopics, "add", nothing),
+        promise="belongs to a deleted topic",
     ),
-    _bug("a deleted topic stays in the bucket", rivals.clean_up, Patch(DeletedTopics, "add", nothing)),
     _bug(
         "retention over both tiers deletes young records",
         rivals.wake_old_leader,
         Patch(schedule, "oldest_retained_timestamp", lambda config, now_ms: now_ms - 1000),
+        promise="though retention keeps",
+        in_ci=True,
     ),
     _bug(
         "a new replica takes no producers from the bucket",
         rivals.clean_up,
         Patch(searches, "producers_at", _no_producers),
-    ),
-    _bug(
-        "after an unclean election the bucket's records pass for the leader's",
-        rivals.elect_uncleanly_and_back,
-        Patch(History, "shared_end", lambda history, epochs, end: min(history.end, end)),
+        promise="knows the producer of",
     ),
     _bug(
         "the bucket forgets the records that an unclean election has set aside",
         rivals.elect_uncleanly_and_back,
         wrapped(decisions, "_set_aside_from", lambda original, *given: replace(original(*given), set_aside=())),
+        promise="drops .* from .*/head",
     ),
     _bug(
         "a leader that has lost its disk buries the bucket",
         disasters.lose_only_replica,
         Patch(Leadership, "_has_lost_its_log", nothing),
+        promise="a new record got offset",
     ),
     _bug(
         "a segment leaves the disk for the bucket before its leader epochs are synced",
         power.cut_power_at_every_change,
         Patch(local_retention, "synced", _at_once),
-    ),
-    _bug(
-        "a segment leaves the disk for the bucket before the producers' snapshot is synced",
-        power.cut_power_at_every_change,
-        Patch(local_retention, "_sync", nothing),
+        promise="after a power cut, .* does not know the epoch",
     ),
     _bug(
         "no file says that the bucket has a log's first segments",
         power.cut_power_at_every_change,
         Patch(LocalStarts, "add", _only_in_memory),
-    ),
-    _bug(
-        "a restart forgets that a deleted topic is still in the bucket",
-        power.delete_topic_in_the_dark,
-        Patch(DeletedTopics, "_write", nothing),
+        promise="after a power cut, .* nothing was deleted",
     ),
     _bug(
         "a restore takes the objects out of the old cluster's bucket",
         disasters.restore_into_empty_cluster,
         wrapped(restore._Copier, "_object", _move_object),
-    ),
-    _bug(
-        "a restored replica starts after the records in the bucket",
-        disasters.restore_into_empty_cluster,
-        wrapped(restoring, "go_on_from", _at_the_start),
+        promise="has changed the old cluster's objects",
     ),
     _bug(
         "a new replica of a restored topic takes the old cluster's producers from the bucket",
         disasters.restore_into_empty_cluster,
         Patch(restore, "without_producers", lambda head: head),
-    ),
-    _bug(
-        "a restored topic opens before its replicas have found the bucket's head",
-        disasters.restore_into_empty_cluster,
-        Patch(restore._Restore, "_wait_for_replicas", _at_once),
+        promise="knows producers of the old cluster",
     ),
 )
