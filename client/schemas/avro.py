@@ -9,12 +9,15 @@ from fastavro import schemaless_reader, schemaless_writer
 
 from barnabas.client.schemas.avro_bounds import checked_size, is_unbounded
 from barnabas.client.schemas.avro_careful import CarefulReader
-from barnabas.client.schemas.avro_derived import avro_schema
 from barnabas.client.schemas.avro_json import from_json, to_json
 from barnabas.client.schemas.avro_tables import FIELD, tables
-from barnabas.client.schemas.avro_values import check_of
+from barnabas.client.schemas.avro_values import Checks
 from barnabas.client.schemas.schema import Schema, WithReferences
-from barnabas.client.schemas.typed import Shape, Shapes
+from barnabas.client.schemas.typed.avro_derived import avro_schema
+from barnabas.client.schemas.typed.avro_pairing import pair
+from barnabas.client.schemas.typed.misfit import BAD_VALUE, check_arrival
+from barnabas.client.schemas.typed.shapes import Shapes
+from barnabas.client.schemas.typed.tree import tree_of
 from barnabas.protocol.schema_languages.avro_parser import parse_avro
 from barnabas.protocol.schema_languages.avro_types import AvroType
 
@@ -25,7 +28,7 @@ _MORE_FOR_A_BYTE: Final = 16
 
 
 def schema_of(hint: Any) -> Schema:
-    """The schema of a dataclass or TypedDict."""
+    """The schema of a class."""
     return Schema(avro_schema(hint))
 
 
@@ -34,37 +37,46 @@ class AvroFormat:
 
     def __init__(self, written: WithReferences, hint: Any = None, reader: WithReferences | None = None) -> None:
         type = _parse(written)
+        wanted = None if reader is None else _parse(reader)
+        self._shapes: Final = None if hint is None else _shapes(hint, type, wanted)
+        self._has_names: Final = self._shapes is not None and self._shapes.has_names
         self.name: Final = type.name or None
         self._is_bytes: Final = type.kind == "bytes" and not type.properties
         self._unbounded: Final = type if is_unbounded(type) else None
         self._is_inside: Final = reader is not None or type.kind != "record"  # fastavro resolves names only in records
         try:
             self._schema: Final = tables(type, inside=self._is_inside)
-            self._check: Final = check_of(type)
-            self._reader: Final = None if reader is None else tables(_parse(reader), inside=True)
+            self._checks: Final = Checks(is_exact=hint is not None)
+            self._check: Final = self._checks.of(type)
+            self._reader: Final = None if wanted is None else tables(wanted, inside=True, is_reader=True)
         except RecursionError:
             raise ValueError("the schema is nested too deeply") from None
-        shapes = Shapes({}, names_records=True)
-        self._shape: Final = Shape() if hint is None else shapes.of(hint)
-        self._has_names: Final = shapes.has_names
 
     def encode(self, value: Any) -> bytes:
-        if self._shape.out is not None:
-            value = self._shape.out(value)
-        data = BytesIO()
+        return self._encode(value, self._shapes)
+
+    def encode_json(self, value: Any) -> bytes:
+        return self._encode(from_json(value, self._own_schema, self._schema["__named_schemas"]), None)
+
+    def _encode(self, value: Any, shapes: Shapes | None) -> bytes:
         try:
-            value = self._check(value)
+            plain = value if shapes is None else shapes.out(value)
+            conversions = self._checks.conversions
+            checked = self._check(plain)
             if self._is_bytes:
-                return bytes(value)  # without a length, as other clients do it
-            schemaless_writer(data, self._schema, {FIELD: value} if self._is_inside else value)
-        except (TypeError, ValueError, KeyError, AttributeError, OverflowError) as error:
+                return bytes(checked)  # without a length, as other clients do it
+            stream = BytesIO()
+            schemaless_writer(stream, self._schema, {FIELD: checked} if self._is_inside else checked)
+            if shapes is not None and (shapes.may_change or shapes.is_ambiguous):
+                if shapes.is_ambiguous or self._checks.conversions != conversions:
+                    check_arrival(value, self._decode, stream.getvalue(), blames_class=shapes.may_change)
+                else:  # `plain` is just what a reader decodes
+                    check_arrival(value, shapes.back, plain, blames_class=True)
+        except BAD_VALUE as error:
             raise ValueError(str(error).removesuffix(f" on field {FIELD}")) from error
         except RecursionError:
             raise ValueError("it is nested too deeply") from None
-        return data.getvalue()
-
-    def encode_json(self, value: Any) -> bytes:
-        return self.encode(from_json(value, self._own_schema, self._schema["__named_schemas"]))
+        return stream.getvalue()
 
     def decode_json(self, data: bytes) -> Any:
         self._check_bounds(data)
@@ -102,7 +114,15 @@ class AvroFormat:
             value = schemaless_reader(BytesIO(data), self._schema, self._reader, self._has_names, self._has_names)
             if self._is_inside:
                 value = value[FIELD]
-        return value if self._shape.back is None else self._shape.back(value)
+        return value if self._shapes is None else self._shapes.back(value)
+
+
+def _shapes(hint: Any, written: AvroType, wanted: AvroType | None) -> Shapes:
+    tree = tree_of(hint)
+    pair(tree, written)
+    if wanted is not None:
+        pair(tree, wanted)
+    return Shapes(tree, is_avro=True)
 
 
 def _parse(found: WithReferences) -> AvroType:

@@ -6,7 +6,10 @@ fastavro's own parser refuses schemas that registries accept, such as a decimal 
 from __future__ import annotations
 
 import math
+from contextlib import suppress
 from typing import Any, Final
+
+from fastavro.read import LOGICAL_READERS
 
 from barnabas.protocol.schema_languages.avro_defaults import Defaults, is_integer
 from barnabas.protocol.schema_languages.avro_types import AvroField, AvroType
@@ -19,9 +22,12 @@ _LOGICAL: Final = {
 }
 
 
-def tables(type: AvroType, *, inside: bool) -> dict[str, Any]:
-    """`inside`: make the type the only field of a record, which encodes to the same bytes."""
-    maker = _Maker()
+def tables(type: AvroType, *, inside: bool, is_reader: bool = False) -> dict[str, Any]:
+    """`inside`: make the type the only field of a record, which encodes to the same bytes.
+
+    `is_reader`: defaults become dates, decimals and so on, as values that were written do.
+    """
+    maker = _Maker(is_reader)
     found = maker.of(type)
     if inside:
         found = {"type": "record", "name": FIELD, "fields": [{"name": FIELD, "type": found}]}
@@ -29,7 +35,8 @@ def tables(type: AvroType, *, inside: bool) -> dict[str, Any]:
 
 
 class _Maker:
-    def __init__(self) -> None:
+    def __init__(self, is_reader: bool) -> None:
+        self._is_reader: Final = is_reader
         self.named: Final[dict[str, Any]] = {}
         self._defaults: Final = Defaults()
         self._values: Final[dict[tuple[int, AvroType], Any]] = {}
@@ -75,7 +82,11 @@ class _Maker:
             return {name: self._value(each, type.inner) for name, each in value.items()}
         if type.kind == "record":
             return {each.name: self._value(value.get(each.name, each.default), each.type) for each in type.fields}
-        return value.encode("latin-1", "replace") if type.kind in ("bytes", "fixed") else value
+        value = value.encode("latin-1", "replace") if type.kind in ("bytes", "fixed") else value
+        if self._is_reader and (logical := logical_type(type)):
+            with suppress(ValueError, OverflowError):  # Python has no value for a mark such as Long.MAX_VALUE
+                return LOGICAL_READERS[f"{type.kind}-{logical['logicalType']}"](value, logical, None)
+        return value
 
 
 def logical_type(type: AvroType) -> dict[str, Any]:

@@ -8,13 +8,15 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Collection, Mapping
-from datetime import date, datetime, time
-from decimal import Decimal
+from datetime import date, datetime
 from numbers import Integral, Real
 from typing import Any, Final, TypeAlias
 from uuid import UUID
 
 from barnabas.client.schemas.avro_tables import logical_type
+from barnabas.client.schemas.typed.avro_pairing import DROPPED
+from barnabas.client.schemas.typed.misfit import BAD_VALUE, Misfit, not_valid
+from barnabas.client.schemas.typed.scalars import BY_AVRO_NAME, UUID_AS_TEXT, Scalar
 from barnabas.protocol.schema_languages.avro_types import AvroType, simple_name
 
 Check: TypeAlias = Callable[[Any], Any]
@@ -22,15 +24,6 @@ Check: TypeAlias = Callable[[Any], Any]
 _LARGEST_FLOAT: Final = 2.0**128 - 2.0**103
 """Numbers from here on become infinity in 32 bits."""
 _BYTES: Final = (bytes, bytearray, memoryview)
-_LOGICAL: Final[Mapping[str, type]] = {
-    "date": date,
-    "time": time,
-    "timestamp": datetime,
-    "local": datetime,
-    "decimal": Decimal,
-    "uuid": UUID,
-}
-"""The class of a logical type's values, by the first word of its name."""
 _NATURAL: Final[Mapping[str, Any]] = {
     "null": type(None),
     "boolean": bool,
@@ -46,76 +39,91 @@ _NATURAL: Final[Mapping[str, Any]] = {
     "map": Mapping,
     "record": Mapping,
 }
-_ALWAYS_FIT: Final = {"null": type(None), "boolean": bool, "double": float, "string": str, "bytes": bytes}
+_DATE: Final = BY_AVRO_NAME["date"]
 _BRANCH_KEY: Final = "-type"
 """In fastavro, this key of a dict names its record."""
 
 
-class Misfit(ValueError):
-    """A value that does not fit its type."""
+class Checks:
+    """The checks of one schema's types. `is_exact` also refuses all that a reader would not get back equal."""
 
-    def __init__(self, reason: str) -> None:
-        self.reason: Final = reason
-        self.path: Final[list[str]] = []
-        """The fields around the value, innermost first."""
-
-    def __str__(self) -> str:
-        return f"{'.'.join(reversed(self.path))}: {self.reason}" if self.path else self.reason
-
-
-def check_of(type: AvroType) -> Check:
-    """The check for values of this type."""
-    return _Checks().of(type)
-
-
-class _Checks:
-    def __init__(self) -> None:
+    def __init__(self, *, is_exact: bool) -> None:
+        self.conversions = 0
+        """How many values the exact checks have passed that arrive as another class, such as 2.0 for an `int`."""
+        self._is_exact: Final = is_exact
         self._records: Final[dict[AvroType, Check]] = {}
 
     def of(self, type: AvroType) -> Check:
         if type.kind == "record":
             return self._records.get(type) or self._record(type)
         if type.kind == "union":
-            return _Union([(branch, self.of(branch)) for branch in type.branches]).check
+            return _Union([(branch, self.of(branch)) for branch in type.branches], self._is_exact).check
         if type.inner is not None:
-            return (_array if type.kind == "array" else _map)(self.of(type.inner))
-        return _leaf(type)
+            inner = self.of(type.inner)
+            if type.kind == "map":
+                return _map(inner)
+            return _array(inner, _always_fitting(type.inner), list if self._is_exact else Collection)
+        check = _exact_leaf(type, self) if self._is_exact else _leaf(type)
+        if type.kind in ("int", "long") and not logical_type(type):
+            least, most = -_limit(type), _limit(type)
+            return lambda value: value if value.__class__ is int and least <= value < most else check(value)
+        return check
 
     def _record(self, type: AvroType) -> Check:
-        fields: list[tuple[str, Check, bool]] = []
+        fields: list[tuple[str, Check, bool, Any]] = []
+        names, is_exact = frozenset(each.name for each in type.fields), self._is_exact
 
         def check(value: Any) -> Any:
             if value.__class__ is not dict and not isinstance(value, Mapping):
-                raise _misfit(value, type.name)
+                raise not_valid(value, type.name)
+            if is_exact and not names.issuperset(value):
+                raise Misfit("the schema has no such field").inside(min(map(str, value.keys() - names)))
             found = {}
-            for name, of_field, has_default in fields:
+            for name, of_field, has_default, fitting in fields:
                 try:
-                    if name in value or not has_default:
-                        found[name] = of_field(value.get(name))
+                    if name in value:
+                        item = value[name]
+                        found[name] = item if item.__class__ is fitting else of_field(item)
+                    elif not has_default:
+                        found[name] = of_field(None)
                 except Misfit as error:
-                    told = error if name in value else Misfit("it is missing, and has no default")
-                    told.path.append(name)
-                    raise told from None
+                    raise (error if name in value else Misfit("it is missing, and has no default")).inside(
+                        name
+                    ) from None
             return found
 
         self._records[type] = check  # before its fields, which may refer back to it
-        fields += [(each.name, self.of(each.type), each.has_default) for each in type.fields]
+        fields += [
+            (each.name, self.of(each.type), each.has_default, _always_fitting(each.type)) for each in type.fields
+        ]
         return check
 
 
 class _Union:
     """Prefers the branches that give the value back unchanged."""
 
-    def __init__(self, branches: list[tuple[AvroType, Check]]) -> None:
-        self._branches: Final = branches
+    def __init__(self, branches: list[tuple[AvroType, Check]], is_exact: bool) -> None:
+        self._is_exact: Final = is_exact
+        is_optional = sum(each.kind != "null" for each, _ in branches) == 1
+        self._fitting: Final = {
+            _always_fitting(each): each.kind for each, _ in branches if is_optional and not each.name
+        }
+        """In an optional type, the branch of each class that needs no check."""
+        names = [each.name or each.kind for each, _ in branches]
+        # Of two branches with one name, such as those of `UUID | str`, fastavro can write only the first.
+        self._branches: Final = [
+            each for at, each in enumerate(branches) if not is_exact or names[at] not in names[:at]
+        ]
         self._by_class: Final[dict[type, list[tuple[AvroType, Check]]]] = {}
         self._takes_several: Final = sum(each.kind in ("record", "map") for each, _ in branches) > 1
 
     def check(self, value: Any) -> Any:
+        if name := self._fitting.get(value.__class__):
+            return name, value
         if isinstance(value, tuple) and len(value) == 2 and (named := self._named(value[0])):
             candidates, value = named, value[1]
         elif self._takes_several and isinstance(value, Mapping):
-            candidates = self._named(value.get(_BRANCH_KEY)) or sorted(
+            candidates = self._named(None if self._is_exact else value.get(_BRANCH_KEY)) or sorted(
                 self._candidates(type(value)), key=lambda each: _distance(value, each[0])
             )
         else:
@@ -126,7 +134,7 @@ class _Union:
                 return branch.name or branch.kind, check(value)
             except Misfit as error:
                 first = first or error
-        raise first or _misfit(value, " or ".join(each.name or each.kind for each, _ in self._branches))
+        raise first or not_valid(value, " or ".join(each.name or each.kind for each, _ in self._branches))
 
     def _named(self, name: Any) -> list[tuple[AvroType, Check]]:
         exact = [each for each in self._branches if name == (each[0].name or each[0].kind)]
@@ -147,13 +155,13 @@ def _rank(kind: type, branch: AvroType) -> int | None:
         return 0 if branch.kind == "boolean" else None
     if logical is not None and issubclass(kind, logical):
         is_coarse = logical_type(branch).get("logicalType", "").endswith("millis")
-        return 2 if logical is date and issubclass(kind, datetime) else int(is_coarse)
+        return 2 if logical is _DATE.kind and issubclass(kind, datetime) else int(is_coarse)
     if issubclass(kind, _NATURAL[branch.kind]):
         return int(logical is not None or branch.kind == "float")
     if branch.kind in ("float", "double") and issubclass(kind, Real):
         return 2 + (branch.kind == "float")
     is_list = branch.kind == "array" and issubclass(kind, Collection)
-    return 2 if is_list or (logical is date and issubclass(kind, str)) else None
+    return 2 if is_list or (logical is _DATE.kind and issubclass(kind, str)) else None
 
 
 def _distance(value: Mapping[str, Any], branch: AvroType) -> tuple[int, int]:
@@ -164,11 +172,11 @@ def _distance(value: Mapping[str, Any], branch: AvroType) -> tuple[int, int]:
     return len(value.keys() - names), 2 * bool(names - value.keys())
 
 
-def _array(of_item: Check) -> Check:
+def _array(of_item: Check, fitting: type | None, allowed: Any) -> Check:
     def check(value: Any) -> Any:
-        if type(value) is not list and (isinstance(value, str | Mapping) or not isinstance(value, Collection)):
-            raise _misfit(value, "array")
-        return [of_item(each) for each in value]
+        if type(value) is not list and (isinstance(value, str | Mapping) or not isinstance(value, allowed)):
+            raise not_valid(value, "array")
+        return [each if each.__class__ is fitting else of_item(each) for each in value]
 
     return check
 
@@ -176,7 +184,7 @@ def _array(of_item: Check) -> Check:
 def _map(of_value: Check) -> Check:
     def check(value: Any) -> Any:
         if value.__class__ is not dict and not isinstance(value, Mapping):
-            raise _misfit(value, "map")
+            raise not_valid(value, "map")
         return {name: of_value(each) for name, each in value.items()}
 
     return check
@@ -185,7 +193,7 @@ def _map(of_value: Check) -> Check:
 def _leaf(type: AvroType) -> Check:
     logical, convert = _class_of(type), _plain(type)
     name = logical_type(type).get("logicalType") or type.name or type.kind
-    fitting = logical or _ALWAYS_FIT.get(type.kind)
+    fitting = logical or _always_fitting(type)
 
     def check(value: Any) -> Any:
         if value.__class__ is fitting:
@@ -193,20 +201,49 @@ def _leaf(type: AvroType) -> Check:
         try:
             if logical is not None and isinstance(value, logical):
                 return value
-            if logical is date and isinstance(value, str):
+            if logical is _DATE.kind and isinstance(value, str):
                 return date.fromisoformat(value)
             if logical is UUID:
                 UUID(value)  # readers would fail on any other text
             return convert(value)
         except (TypeError, ValueError, ArithmeticError, AttributeError):
-            raise _misfit(value, name) from None
+            raise not_valid(value, name) from None
 
     return check
 
 
+def _exact_leaf(type: AvroType, checks: Checks) -> Check:
+    logical, convert, fitting = _class_of(type), _plain(type), _always_fitting(type)
+    name = logical_type(type).get("logicalType") or type.name or type.kind
+    row = _row_of(type)
+    flaw, arriving = (row.flaw, row.kind) if row else (None, {"int": int, "enum": str, "fixed": bytes}.get(type.kind))
+
+    def check(value: Any) -> Any:
+        if value.__class__ is fitting:
+            return value
+        try:
+            found = value if logical else convert(value)
+            fits = isinstance(value, logical) if logical else found == value or value != value
+        except BAD_VALUE:
+            raise not_valid(value, name) from None
+        if not fits:
+            raise not_valid(value, name)
+        if flaw and (reason := flaw(found)):
+            raise Misfit(f"{value} {reason}")
+        if value.__class__ is not arriving:
+            checks.conversions += 1
+        return found
+
+    return check
+
+
+def _limit(type: AvroType) -> int:
+    return 1 << (31 if type.kind == "int" else 63)
+
+
 def _plain(type: AvroType) -> Check:
     """Converts a value of a type without parts. Raises an error if that would change its meaning."""
-    symbols, most = frozenset(type.symbols), 1 << (31 if type.kind == "int" else 63)
+    symbols, most = frozenset(type.symbols), _limit(type)
     checks: dict[str, Check] = {
         "null": lambda value: _if(value is None, value),
         "boolean": lambda value: _if(value in (0, 1), bool(value)),
@@ -227,9 +264,18 @@ def _if(fits: bool, value: Any) -> Any:
     return value
 
 
+def _row_of(type: AvroType) -> Scalar | None:
+    if type.kind == "string" and type.properties.get(DROPPED) == "uuid":
+        return UUID_AS_TEXT
+    return BY_AVRO_NAME.get(logical_type(type).get("logicalType", type.kind))
+
+
 def _class_of(type: AvroType) -> type | None:
-    return _LOGICAL.get(logical_type(type).get("logicalType", "").partition("-")[0])
+    """The class of a logical type's values."""
+    return row.kind if logical_type(type) and (row := _row_of(type)) else None
 
 
-def _misfit(value: Any, name: str) -> Misfit:
-    return Misfit(f"{value!r:.100} is not a valid {name}")
+def _always_fitting(type: AvroType) -> type | None:
+    """The class whose instances need no check here. fastavro checks the digits of decimals."""
+    row = _row_of(type)
+    return None if row is None or row.flaw or row.kind is int else row.kind

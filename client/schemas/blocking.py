@@ -10,6 +10,8 @@ from typing import Concatenate, Final, Generic, ParamSpec, TypeVar
 
 import trio
 
+from barnabas.net.real_clock import RealClock
+
 C = TypeVar("C")
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -34,7 +36,7 @@ def blocking(method: Callable[Concatenate[C, P], Awaitable[T]]) -> Callable[Conc
 
         def run() -> None:
             try:
-                answer.set_result(trio.run(main))
+                answer.set_result(trio.run(main, clock=RealClock()))
             except BaseException as error:  # noqa: BLE001 - raised in the thread that waits for it
                 answer.set_exception(error)
 

@@ -48,8 +48,8 @@ class SchemaDeserializer(RecordDeserializer[T], Generic[T]):
         """Args:
 
         registry: the registry, or its address.
-        type: a dataclass, a TypedDict or the class of a Protobuf message. Without one, you get dicts, and Protobuf's
-            messages.
+        type: a dataclass, a TypedDict, a msgspec Struct, a pydantic model or the class of a Protobuf message. Without
+            one, you get dicts, and Protobuf's messages.
         schema: for Avro, the schema to read with, if it differs from the record's schema. It fills in defaults.
         json_values: return values for `json.dumps`. Dates, for example, are text.
         """

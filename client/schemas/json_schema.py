@@ -2,45 +2,26 @@
 
 from __future__ import annotations
 
-import base64
 import json
 import re
-from collections.abc import Callable
-from datetime import date, datetime, time
-from decimal import Decimal
 from typing import Any, Final
-from uuid import UUID
 
 from jsonschema.exceptions import best_match
 from referencing.exceptions import Unresolvable
 
-from barnabas.client.schemas.json_derived import json_schema
 from barnabas.client.schemas.json_validator import validator_of
 from barnabas.client.schemas.schema import Schema, WithReferences
-from barnabas.client.schemas.typed import Shape, Shapes
+from barnabas.client.schemas.typed.json_derived import json_schema
+from barnabas.client.schemas.typed.misfit import BAD_VALUE, check_arrival
+from barnabas.client.schemas.typed.shapes import Shapes
+from barnabas.client.schemas.typed.tree import tree_of
 from barnabas.protocol.schema_languages.json_documents import read_schema
 
-
-def _bytes_as_text(value: bytes) -> str:
-    return base64.b64encode(value).decode()
-
-
-_ISO: Final[Callable[[Any], str]] = lambda value: value.isoformat()  # noqa: E731
-_SHAPES: Final = Shapes(
-    {
-        bytes: Shape(_bytes_as_text, base64.b64decode),
-        datetime: Shape(_ISO, datetime.fromisoformat),
-        date: Shape(_ISO, date.fromisoformat),
-        time: Shape(_ISO, time.fromisoformat),
-        Decimal: Shape(str, Decimal),
-        UUID: Shape(str, UUID),
-    },
-    names_records=False,
-)
+_to_text: Final = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
 
 
 def schema_of(hint: Any) -> Schema:
-    """The schema of a dataclass or TypedDict."""
+    """The schema of a class."""
     return Schema(json_schema(hint), "JSON")
 
 
@@ -54,17 +35,24 @@ class JsonFormat:
         references = {name: _read(each.text) for name, each in chosen.references.items()}
         self.name: Final = raw.get("title") if isinstance(raw, dict) else None
         self._validator: Final = validator_of(raw, references)
-        self._shape: Final = Shape() if hint is None else _SHAPES.of(hint)
+        self._shapes: Final = None if hint is None else Shapes(tree_of(hint), is_avro=False)
 
     def encode(self, value: Any) -> bytes:
-        plain = value if self._shape.out is None else self._shape.out(value)
-        self._check(plain)
-        return json.dumps(plain, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
+        shapes = self._shapes
+        try:
+            plain = value if shapes is None else shapes.out(value)
+            self._check(plain)
+            text = _to_text(plain)
+        except BAD_VALUE as error:
+            raise ValueError(str(error)) from error
+        if shapes is not None:  # this costs little beside the validator
+            check_arrival(value, shapes.back, json.loads(text), blames_class=shapes.may_change)
+        return text.encode()
 
     def decode(self, data: bytes) -> Any:
         plain = json.loads(data)
         self._check(plain)
-        return plain if self._shape.back is None else self._shape.back(plain)
+        return plain if self._shapes is None else self._shapes.back(plain)
 
     encode_json, decode_json = encode, decode
 

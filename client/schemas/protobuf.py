@@ -18,6 +18,7 @@ from google.protobuf.json_format import ParseDict
 from google.protobuf.message import DecodeError, Message
 from google.protobuf.message_factory import GetMessageClass
 
+from barnabas.client.errors import ConfigurationError
 from barnabas.client.schemas.protobuf_json import to_json
 from barnabas.client.schemas.schema import Schema, WithReferences
 from barnabas.protocol.schema_languages.protobuf_built_in import built_in
@@ -31,6 +32,8 @@ _LONGEST_SHIFT: Final = 28
 
 def schema_of(hint: Any) -> Schema:
     """The schema of the file that defines this message class, without its imports."""
+    if not hasattr(hint, "DESCRIPTOR"):
+        raise ConfigurationError(f"{hint!r} is not the class of a Protobuf message: use Avro or JSON for other classes")
     return file_schema(hint.DESCRIPTOR.file)
 
 
@@ -74,7 +77,12 @@ class ProtobufFormat:
 
     def encode(self, value: Any) -> bytes:
         """A message, or a dict in Protobuf's JSON."""
-        return self.encode_as(self.name, value)
+        name = self.name
+        if self._hint is None and isinstance(value, Message) and value.DESCRIPTOR.full_name != name:
+            name = self._package + _path(value)
+            if name not in self._heads:
+                raise ValueError(f"it is a {_path(value)}, and the schema has no such message")
+        return self.encode_as(name, value)
 
     def encode_as(self, name: str, value: Any) -> bytes:
         """Like `encode`, for the message with this full name."""

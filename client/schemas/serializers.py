@@ -8,15 +8,17 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Literal, TypeAlias
 
-from barnabas.client.errors import ConfigurationError, SerializationError
+from barnabas.client.errors import ConfigurationError, SchemaRegistryError, SerializationError
 from barnabas.client.schemas.arguments import checked_constructor
 from barnabas.client.schemas.formats import Format, format_of, schema_of, with_references, written_with
 from barnabas.client.schemas.framing import prefix
 from barnabas.client.schemas.lookups import Lookups
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import Reference, Schema, WithReferences
+from barnabas.client.schemas.typed.avro_derived import avro_schema
 from barnabas.client.serializer import LookUpFirst, TopicSerializer
 from barnabas.protocol.schema_languages.protobuf_names import is_built_in
 
@@ -53,7 +55,7 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
         """Args, named as Confluent's settings:
 
         registry: the registry, or its address.
-        type: a dataclass or a TypedDict. Without one, values are dicts.
+        type: a dataclass, a TypedDict, a msgspec Struct or a pydantic model. Without one, values are dicts.
         schema: by default, it is derived from the type.
         auto_register_schemas: register the schema if the subject does not have it. On by default. If off, it must be
             registered already.
@@ -71,7 +73,8 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
             raise ConfigurationError("auto_register_schemas and use_latest_version cannot both be on")
         if self.format is None and (type is not None or isinstance(schema, str)):
             raise ConfigurationError("use AvroSerializer, JsonSerializer or ProtobufSerializer")
-        if schema is None and type is not None:
+        self._is_derived: Final = schema is None and type is not None
+        if self._is_derived:
             schema = schema_of(str(self.format), type)
         elif isinstance(schema, str):
             schema = Schema(schema, str(self.format))
@@ -107,6 +110,8 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
         if own is None or self._uses_latest:
             version = await self._registry.version(subject)
             id, registered, format = version.id, version.schema, None
+        elif earlier := await self._with_fewer_defaults(subject, own.schema):
+            (id, registered), format = earlier, None
         elif self._registers:
             id = await self._registry.register(subject, own.schema, normalize=self._normalizes)
             registered = await self._registry.schema(id, subject=subject)  # it may have inherited rules
@@ -118,6 +123,24 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
             format = self._format(await written_with(self._registry, id, subject))
         encode = format.encode_json if self._from_json else format.encode
         self._encoders[topic, is_key] = partial(_encode, prefix(id), encode, subject)
+
+    async def _with_fewer_defaults(self, subject: str, own: Schema) -> tuple[int, Schema] | None:
+        """The class's Avro schema as earlier releases derived it, with its id, if the subject has that.
+
+        A new id would move keys to other partitions, and the producer may not be allowed to register one.
+        """
+        if not self._is_derived or own.type != "AVRO":
+            return None
+        earlier = Schema(avro_schema(self._type, only_simple_defaults=True))
+        if earlier == own:
+            return None
+        try:
+            version = await self._registry.look_up(subject, earlier, normalize=self._normalizes)
+        except SchemaRegistryError as error:
+            if error.status not in (HTTPStatus.NOT_FOUND, HTTPStatus.UNPROCESSABLE_ENTITY):
+                raise
+            return None
+        return version.id, version.schema
 
     async def _own(self) -> WithReferences | None:
         """The schema that was given, or that of the type."""
@@ -142,13 +165,13 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
 
 
 class AvroSerializer(SchemaSerializer[T]):
-    """Writes dataclasses, TypedDicts and dicts in Avro."""
+    """Writes dataclasses, Structs, pydantic models and dicts in Avro."""
 
     format = "AVRO"
 
 
 class JsonSerializer(SchemaSerializer[T]):
-    """Writes dataclasses, TypedDicts and dicts in JSON, and checks them against a JSON Schema."""
+    """Writes dataclasses, Structs, pydantic models and dicts in JSON, and checks them against a JSON Schema."""
 
     format = "JSON"
 

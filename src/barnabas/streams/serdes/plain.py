@@ -12,6 +12,7 @@ from uuid import UUID
 import msgspec
 import msgspec.inspect
 
+from barnabas.net.real_time import real_class, unfrozen
 from barnabas.streams.serdes.fields import fields_of
 from barnabas.streams.serdes.python import PYTHON
 from barnabas.streams.serdes.serde import Serde
@@ -43,6 +44,8 @@ def _as_json(value: Any) -> Any:
         return [*value]
     if isinstance(value, Fraction):
         return str(value)
+    if real_class(type(value)) is not type(value):
+        return unfrozen(value)
     raise TypeError(f"JSON cannot hold a value of type {type(value).__name__}")
 
 
@@ -57,13 +60,16 @@ def _is_model(kind: object) -> bool:
 def _from_json(kind: Any, plain: Any) -> Any:
     if _is_model(kind):
         return kind.model_validate_json(_to_json(plain))  # a strict model takes dates and the like only from JSON
+    if real_class(kind) is not kind:
+        return msgspec.convert(plain, real_class(kind))
     return Fraction(str(plain)) if kind is Fraction else plain
 
 
 def _foreign_classes(part: object, seen: set[int]) -> Iterator[type]:
     """The classes that msgspec does not know, in its description of a type."""
     if isinstance(part, msgspec.inspect.CustomType):
-        yield part.cls
+        if real_class(part.cls) is part.cls:
+            yield part.cls
     elif isinstance(part, tuple):
         for inner in part:
             yield from _foreign_classes(inner, seen)

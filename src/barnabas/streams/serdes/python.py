@@ -21,6 +21,7 @@ from zoneinfo import ZoneInfo
 
 from msgspec import UNSET, UnsetType, msgpack
 
+from barnabas.net.real_time import real_class, unfrozen
 from barnabas.streams.serdes import classes
 from barnabas.streams.serdes.serde import Serde
 
@@ -64,8 +65,10 @@ _EXTENSIONS: Final[dict[type, _Extension]] = {
     dict: _Extension(4, _pairs, dict),
     int: _Extension(5, hex, lambda text: int(text, 16)),
     Decimal: _Extension(6, str, Decimal),
-    datetime: _Extension(7, lambda at: [at.isoformat(), getattr(at.tzinfo, "key", None), at.fold], _datetime),
-    date: _Extension(8, date.isoformat, date.fromisoformat),
+    real_class(datetime): _Extension(
+        7, lambda at: [at.isoformat(), getattr(at.tzinfo, "key", None), at.fold], _datetime
+    ),
+    real_class(date): _Extension(8, date.isoformat, real_class(date).fromisoformat),
     time: _Extension(9, time.isoformat, time.fromisoformat),
     timedelta: _Extension(10, lambda span: [span.days, span.seconds, span.microseconds], lambda it: timedelta(*it)),
     UUID: _Extension(11, lambda id: id.bytes, lambda data: UUID(bytes=data)),
@@ -101,6 +104,8 @@ def _packable(value: Any, is_key: bool) -> Any:
         classes.remember(kind, module, fields)
         unset = () if is_key or shape.given is None else sorted(fields.keys() - shape.given(value))
         return msgpack.Ext(_OBJECT, _pack((kind.__qualname__, module, fields, *unset)))
+    if real_class(kind) is not kind:
+        return _packable(unfrozen(value), is_key)
     raise TypeError(f"a {kind.__qualname__} cannot be stored as it is: make it a dataclass, or give a Serde for it")
 
 

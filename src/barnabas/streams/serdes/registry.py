@@ -28,12 +28,12 @@ _MOST_UNKNOWN: Final = 100_000
 
 
 def avro(registry: schemas.SchemaRegistry | str, type: type[T] | None = None, **options: Any) -> Serde[T]:
-    """Avro, as this dataclass or TypedDict, or else as dicts. `options` are those of `AvroSerializer`."""
+    """Avro, as this class or else as dicts. `options` are those of `AvroSerializer`."""
     return _serde("avro", schemas.AvroSerializer, registry, type, options)
 
 
 def json_schema(registry: schemas.SchemaRegistry | str, type: type[T] | None = None, **options: Any) -> Serde[T]:
-    """JSON with a registered schema, as this dataclass or else as dicts. `options` are those of `JsonSerializer`."""
+    """JSON with a registered schema, as this class or else as dicts. `options` are those of `JsonSerializer`."""
     return _serde("json schema", schemas.JsonSerializer, registry, type, options)
 
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import random
 from collections.abc import AsyncIterator
-from dataclasses import dataclass
+from dataclasses import dataclass, make_dataclass
+from datetime import date
 from typing import Any
 
 import pytest
@@ -104,3 +105,19 @@ async def test_a_value_that_does_not_fit(registry: SchemaRegistry) -> None:
 def test_settings_that_make_no_sense(settings: dict[str, Any], reason: str) -> None:
     with pytest.raises(ConfigurationError, match=reason):
         AvroSerializer(REGISTRY, **settings)
+
+
+DATED = make_dataclass("Order", [("item", str), ("due", date, date(2020, 1, 1))])
+
+
+async def test_a_new_date_with_a_default_is_compatible(registry: SchemaRegistry) -> None:
+    await write(AvroSerializer(registry, Order), Order("tea"))
+    assert (await write(AvroSerializer(registry, DATED), DATED("tea")))[:5] == b"\0\0\0\0\2"
+
+
+@pytest.mark.parametrize("registers", [True, False])
+async def test_a_schema_that_lacks_the_default_keeps_its_id(registry: SchemaRegistry, registers: bool) -> None:
+    fields = '{"name":"item","type":"string"},{"name":"due","type":{"type":"int","logicalType":"date"}}'
+    await registry.register("orders-value", Schema(f'{{"type":"record","name":"Order","fields":[{fields}]}}'))
+    data = await write(AvroSerializer(registry, DATED, auto_register_schemas=registers), DATED("tea"))
+    assert data[:5] == b"\0\0\0\0\1"

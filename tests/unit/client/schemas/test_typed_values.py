@@ -139,7 +139,8 @@ def test_records_in_a_union_keep_their_type_in_avro() -> None:
 
 
 def test_a_typed_dict_is_written_as_it_is() -> None:
-    assert there_and_back("AVRO", {"text": "a"}, Note) == {"text": "a", "by": None}
+    assert there_and_back("AVRO", {"text": "a"}, Note) == {"text": "a"}
+    assert there_and_back("AVRO", {"text": "a", "by": None}, Note) == {"text": "a"}
     assert there_and_back("JSON", {"text": "a"}, Note) == {"text": "a"}
 
 

@@ -1,0 +1,52 @@
+"""Fits a class and an Avro schema to each other, since the schema may be older or written by hand."""
+
+from __future__ import annotations
+
+from types import NoneType
+from typing import Final
+
+from barnabas.client.schemas.typed.tree import Array, Either, Map, Node, Record, members_of
+from barnabas.protocol.schema_languages.avro_types import AvroType, simple_name
+
+DROPPED: Final = "barnabas.dropped"
+"""The property that keeps the name of a dropped logical type."""
+_UNDERLYING: Final = {"int": int, "long": int, "string": str, "bytes": bytes}
+
+
+def pair(root: Node, schema: AvroType) -> None:
+    """Changes both. Records learn which fields the schema lacks, and unions lose the records that it lacks.
+
+    A logical type is dropped where the class asks for the type below it, such as `int` for a timestamp.
+    """
+    waiting = [(root, schema)]
+    seen: dict[Record, set[AvroType]] = {}
+    used: dict[Either, set[Node]] = {}
+    while waiting:
+        node, type = waiting.pop()
+        members, branches = members_of(node), type.branches or [type]
+        records = [each for each in members if isinstance(each, Record)]
+        has_one_record = len(records) == 1 == sum(each.kind == "record" for each in branches)
+        kinds = {each.kind for each in members} - {NoneType}
+        for branch in branches:
+            if kinds == {_UNDERLYING.get(branch.kind)} and branch.properties.get("logicalType"):
+                branch.properties = {
+                    **branch.properties,
+                    "logicalType": None,
+                    DROPPED: branch.properties["logicalType"],
+                }
+            if branch.inner is not None:
+                collection = Array if branch.kind == "array" else Map
+                waiting += [(each.inner, branch.inner) for each in members if isinstance(each, collection)]
+            for record in records:
+                if branch.kind != "record" or not (has_one_record or record.name == simple_name(branch.name)):
+                    continue
+                if isinstance(node, Either) and sum(each.kind == "record" for each in branches) == 1:
+                    used.setdefault(node, set()).add(record)
+                if branch not in seen.setdefault(record, set()):
+                    seen[record].add(branch)
+                    types = {each.name: each.type for each in branch.fields}
+                    waiting += [(inner, types[field.name]) for field, inner in record.fields if field.name in types]
+    for record, schemas in seen.items():
+        record.unsent = {field.name for field, _ in record.fields} - {f.name for each in schemas for f in each.fields}
+    for union, kept in used.items():
+        union.members = [each for each in union.members if each in kept or not isinstance(each, Record)]

@@ -1,0 +1,70 @@
+"""Says where in a value something would be lost."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from datetime import datetime
+from typing import Any, Final
+
+from barnabas.client.schemas.typed.classes import MISSING, state_of
+from barnabas.client.schemas.typed.scalars import Convert
+
+BAD_VALUE: Final = (TypeError, ValueError, LookupError, AttributeError, ArithmeticError)
+"""The errors of a conversion that gets a value of another type."""
+_UNSENT: Final = (
+    "; a reader calls the class with the schema's fields alone. Those leave out init=False fields (use kw_only=True),"
+    " and __post_init__ and validators run again"
+)
+
+
+class Misfit(ValueError):
+    """A value that does not fit its type."""
+
+    def __init__(self, reason: str) -> None:
+        self.reason: Final = reason
+        self.path: Final[list[str]] = []
+        """The fields around the value, innermost first."""
+
+    def __str__(self) -> str:
+        return f"{'.'.join(reversed(self.path))}: {self.reason}" if self.path else self.reason
+
+    def inside(self, name: str) -> Misfit:
+        """Itself, with one more field around it."""
+        self.path.append(name)
+        return self
+
+
+def not_valid(value: Any, name: str) -> Misfit:
+    return Misfit(f"{value!r:.100} is not a valid {name}")
+
+
+def check_arrival(sent: Any, read: Convert, data: Any, *, blames_class: bool) -> None:
+    """Raise Misfit unless `read(data)` gives back what was sent."""
+    try:
+        arrived = read(data)
+    except BAD_VALUE as error:
+        raise Misfit(f"a reader could not make it again: {error}") from error
+    _compare(sent, arrived, _UNSENT if blames_class else "")
+
+
+def _compare(sent: Any, arrived: Any, advice: str) -> None:
+    """Unlike `==`, this accepts NaN, classes without `__eq__`, and times in the hour that a zone repeats."""
+    try:
+        if sent == arrived or (sent != sent and arrived != arrived):
+            return
+    except AttributeError:  # a field with init=False that was never set
+        pass
+    if isinstance(sent, datetime) and isinstance(arrived, datetime) and sent.tzinfo and arrived.tzinfo:  # noqa: SIM102
+        if not sent - arrived:
+            return
+    if isinstance(sent, Sequence) and isinstance(arrived, list):  # the shapes allow a tuple only as a Sequence
+        sent, arrived = dict(enumerate(sent)), dict(enumerate(arrived))
+    elif type(sent) is type(arrived) and (state := state_of(sent)) is not None:
+        sent, arrived = state, state_of(arrived)
+    if not isinstance(sent, Mapping) or not isinstance(arrived, Mapping):
+        raise Misfit(f"it would arrive changed{advice}")  # without the value: an unsent field may hold a secret
+    for name in {**sent, **arrived}:
+        try:
+            _compare(sent.get(name, MISSING), arrived.get(name, MISSING), advice)
+        except Misfit as error:
+            raise error.inside(str(name)) from None

@@ -1,0 +1,287 @@
+"""Turns objects into the plain dicts and lists that formats can write, and back.
+
+On the way out it checks the classes of records, enums and collections. The format checks the scalars, because the
+schema decides which of them survive.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from types import NoneType
+from typing import Any, Final, NamedTuple
+
+from barnabas.client.errors import ConfigurationError
+from barnabas.client.schemas.typed.misfit import BAD_VALUE, Misfit, not_valid
+from barnabas.client.schemas.typed.scalars import Convert
+from barnabas.client.schemas.typed.tree import (
+    Array,
+    Either,
+    Leaf,
+    Map,
+    Node,
+    Record,
+    Symbols,
+    Url,
+    members_of,
+    takes,
+    takes_none,
+    walk,
+)
+
+
+class Shape(NamedTuple):
+    """How to convert a value to plain data and back. None means no conversion."""
+
+    out: Convert | None = None
+    back: Convert | None = None
+
+
+class Shapes:
+    """The conversions of one type, for Avro or for JSON. ConfigurationError if values could not be read back."""
+
+    def __init__(self, root: Node, *, is_avro: bool) -> None:
+        self._is_avro: Final = is_avro
+        self._records: Final[dict[Record, Shape]] = {}
+        self.may_change: Final = any(
+            each.unsent or not each.layout.is_plain for each in walk(root) if isinstance(each, Record)
+        )
+        """Whether `back` may make another object than `out` was given. The format must then try it."""
+        self.has_names = False
+        """Whether a union has several records, which are written and read as `(name, record)`."""
+        self.is_ambiguous = False
+        """Whether only the bytes tell what arrives, as when the format chooses among several types of dict."""
+        out, back = self._of(root)
+        self.out: Final[Convert] = out or _same
+        self.back: Final[Convert] = back or _same
+
+    def _of(self, node: Node) -> Shape:
+        match node:
+            case Leaf(row=row) if self._is_avro:
+                return Shape(row.as_read if self.may_change else None)
+            case Leaf(row=row):
+                return Shape(row.to_text, row.from_text)
+            case Url():
+                return Shape(partial(_url_out, node), node.kind)
+            case Symbols(texts=texts):
+                # With pydantic's `use_enum_values`, a field holds the member's value.
+                raw = {each.value: text for each, text in texts.items() if isinstance(each.value, str | int)}
+                known = raw | texts if self.may_change else texts
+                return Shape(known.__getitem__, {text: member for member, text in texts.items()}.__getitem__)
+            case Array():
+                return _of_array(node, self._of(node.inner))
+            case Map():
+                return _of_map(self._of(node.inner))
+            case Record():
+                return self._records.get(node) or self._of_record(node)
+            case Either():
+                return self._of_union([each for each in _flat(node) if each.kind is not NoneType])
+        return Shape(_copy)
+
+    def _of_record(self, node: Record) -> Shape:
+        def later(way: int, value: Any) -> Any:
+            return (self._records[node][way] or _same)(value)
+
+        self._records[node] = Shape(partial(later, 0), partial(later, 1))  # its fields may refer back to it
+        shapes = {field.name: self._of(inner) for field, inner in node.fields}
+        make = node.layout.make
+        self._records[node] = _of_object(node, shapes, make) if make else _of_typed_dict(node, shapes, self._is_avro)
+        return self._records[node]
+
+    def _of_union(self, members: list[Node]) -> Shape:
+        shapes = {each: self._of(each) for each in members}
+        if len(members) == 1:
+            return Shape(*(way and partial(_unless_none, way) for way in shapes[members[0]]))
+        records = [each for each in members if isinstance(each, Record)]
+        named = records if self._is_avro and len(records) > 1 else []
+        self.has_names |= bool(named)
+        self.is_ambiguous |= bool(named) and any(takes(each, {}) for each in members)
+        arriving = {each: self._arrives_as(each) for each in members if each not in named}
+        backs = {kind: back for each, kind in arriving.items() if (back := shapes[each].back)}
+        names = " | ".join(each.name for each in members)
+        if any(sum(other in (kind, object) for other in arriving.values()) > 1 for kind in backs):
+            raise ConfigurationError(f"{names}: values of these types could not be told apart when they are read")
+        if named and dict not in arriving.values():
+            backs[dict] = partial(_refuse, names)
+        by_name = {each.name: shapes[each].back or _same for each in named}
+        out = _UnionOut(shapes, named, (tuple, Mapping, *backs), names).convert
+        back = partial(_union_back, by_name, backs, names) if named or backs else None
+        return Shape(out if any(each.out for each in shapes.values()) else None, back)
+
+    def _arrives_as(self, node: Node) -> type:
+        if isinstance(node, Leaf):
+            return str if node.row.to_text and not self._is_avro else node.row.kind
+        kinds: dict[type, type] = {Url: str, Symbols: str, Array: list, Map: dict, Record: dict}
+        return kinds.get(type(node), object)
+
+
+def _flat(node: Node) -> list[Node]:
+    return [inner for each in members_of(node) for inner in ([each] if each is node else _flat(each))]
+
+
+def _same(value: Any) -> Any:
+    return value
+
+
+def _unless_none(convert: Convert, value: Any) -> Any:
+    return None if value is None else convert(value)
+
+
+def _refuse(name: str, value: Any) -> Any:
+    raise not_valid(value, name)
+
+
+def _url_out(node: Url, value: Any) -> Any:
+    return str(value) if type(value) is node.kind else _refuse(node.name, value)
+
+
+def _copy(value: Any) -> Any:
+    """A value of no declared type. Collections are always copied, because a trial of `back` may change them."""
+    if isinstance(value, dict):
+        return {name: _copy(each) for name, each in value.items()}
+    if isinstance(value, tuple):
+        raise Misfit(f"{value!r:.100} would arrive as a list")
+    return [_copy(each) for each in value] if isinstance(value, list) else value
+
+
+def _of_array(node: Array, inner: Shape) -> Shape:
+    item_out, item_back = inner
+
+    def out(value: Any) -> Any:
+        if type(value) is not list and not takes(node, value):
+            return None if value is None and item_back is None else _refuse("list", value)
+        return [*value] if item_out is None else [*map(item_out, value)]
+
+    return Shape(out, None if item_back is None else lambda found: list(map(item_back, found)))
+
+
+def _of_map(inner: Shape) -> Shape:
+    item_out, item_back = inner
+
+    def out(value: Any) -> Any:
+        if type(value) is not dict and not isinstance(value, Mapping):
+            return None if value is None and item_back is None else _refuse("dict", value)
+        return dict(value) if item_out is None else _each_value(item_out, value)
+
+    return Shape(out, item_back and partial(_each_value, item_back))
+
+
+def _each_value(convert: Convert, values: Any) -> dict[str, Any]:
+    return {name: convert(each) for name, each in values.items()}
+
+
+def _fields_out(node: Record, shapes: Mapping[str, Shape]) -> Convert:
+    """A function that converts a record's dict in place."""
+    outs = [(field.name, inner, out) for field, inner in node.fields if (out := shapes[field.name].out)]
+
+    def convert(found: dict[str, Any]) -> Any:
+        for name, inner, out in outs:
+            if name in found:
+                try:
+                    found[name] = out(found[name])
+                except Misfit as error:
+                    raise error.inside(name) from None
+                except BAD_VALUE as error:
+                    raise not_valid(found[name], " | ".join(each.name for each in _flat(inner))).inside(name) from error
+        return found
+
+    return convert
+
+
+def _of_object(node: Record, shapes: Mapping[str, Shape], make: Any) -> Shape:
+    kind, convert = node.kind, _fields_out(node, shapes)
+    sent = [(field.name, field.attribute) for field, _ in node.fields if field.name not in node.unsent]
+    read = [(field.name, field.attribute, shapes[field.name].back) for field, _ in node.fields]
+
+    def out(value: Any) -> Any:
+        if type(value) is not kind and not _is_parametrized(kind, type(value)):
+            raise Misfit(f"it is a {type(value).__name__}, not a {kind.__name__}")
+        found = {}
+        for name, attribute in sent:
+            found[name] = getattr(value, attribute)
+        return convert(found)
+
+    def back(found: Any) -> Any:
+        if type(found) is not dict:
+            raise not_valid(found, kind.__name__)
+        given = {}
+        for name, attribute, of_field in read:
+            if name in found:
+                given[attribute] = found[name] if of_field is None else of_field(found[name])
+        return make(**given)
+
+    return Shape(out, back)
+
+
+def _is_parametrized(kind: type, generic: type) -> bool:
+    """pydantic's `Page[int]` is a subclass of `Page`, and their objects can be equal."""
+    return getattr(kind, "__pydantic_generic_metadata__", {}).get("origin") is generic
+
+
+def _of_typed_dict(node: Record, shapes: Mapping[str, Shape], is_avro: bool) -> Shape:
+    """Avro writes null for a missing key. Where None is a value of the key's type, the key must therefore be there.
+
+    Elsewhere None counts as missing: earlier releases read such keys as None, and streams have stored those dicts.
+    """
+    convert = _fields_out(node, shapes)
+    backs = [(name, shape.back) for name, shape in shapes.items() if shape.back]
+    fields = [(field, inner) for field, inner in node.fields if is_avro and field.name not in node.unsent]
+    optional = [field.name for field, inner in fields if not field.is_required and not takes_none(inner)]
+    needed = [field.name for field, _ in fields if field.name not in optional]
+
+    def out(value: Any) -> Any:
+        if type(value) is not dict and not isinstance(value, Mapping):
+            raise not_valid(value, node.name)
+        for name in needed:
+            if name not in value:
+                raise Misfit("it is missing, and Avro cannot leave it out").inside(name)
+        return convert({**value})
+
+    def back(found: Any) -> Any:
+        found = {**found}  # fastavro may share a schema's defaults among records
+        for name in optional:
+            if found.get(name, "") is None:
+                del found[name]
+        for name, of_field in backs:
+            if name in found:
+                found[name] = of_field(found[name])
+        return found
+
+    return Shape(out, back if backs or optional else None)
+
+
+class _UnionOut:
+    """`mistaken`: classes that a reader would take for a member, so they cannot be left to the format's check."""
+
+    def __init__(self, shapes: dict[Node, Shape], named: list[Record], mistaken: tuple[type, ...], name: str) -> None:
+        self._outs: Final = {each: shape.out or _same for each, shape in shapes.items()}
+        self._named: Final = {each.kind: (each.name, self._outs[each]) for each in named}
+        self._keys: Final[dict[Node, set[str]]] = {each: {field.name for field, _ in each.fields} for each in named}
+        self._mistaken: Final = mistaken
+        self._name: Final = name
+
+    def convert(self, value: Any) -> Any:
+        if found := self._named.get(type(value)):
+            return found[0], found[1](value)
+        first: Misfit | None = None
+        for member, out in self._outs.items():
+            if takes(member, value) and self._has_keys(member, value):
+                try:
+                    return out(value)
+                except Misfit as error:
+                    first = first or error
+        if first or isinstance(value, self._mistaken):
+            raise first or not_valid(value, self._name)
+        return value
+
+    def _has_keys(self, member: Node, value: Any) -> bool:
+        return member not in self._keys or not isinstance(value, Mapping) or value.keys() <= self._keys[member]
+
+
+def _union_back(by_name: Mapping[str, Convert], by_class: Mapping[type, Convert], names: str, found: Any) -> Any:
+    if type(found) is tuple:
+        name, found = found
+        if by_name and type(found) is dict:  # fastavro also names some enums
+            back = by_name.get(name.rpartition(".")[2])
+            return back(found) if back else _refuse(names, name)
+    return by_class.get(type(found), _same)(found)

@@ -1,0 +1,190 @@
+"""Resolves a type hint into a tree. A class that contains itself makes a cycle."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import date, datetime
+from enum import Enum
+from types import NoneType, UnionType
+from typing import Annotated, Any, Final, Literal, NewType, Union, get_args, get_origin
+
+from barnabas.client.errors import ConfigurationError
+from barnabas.client.schemas.typed.classes import MISSING, Field, Layout, layout_of
+from barnabas.client.schemas.typed.scalars import BY_CLASS, DECIMAL, LOCAL_DATETIME, Digits, Scalar, decimal_of
+from barnabas.net.real_time import real_class
+
+_OF_PYDANTIC: Final = {
+    **dict.fromkeys(("AwareDatetime", "PastDatetime", "FutureDatetime"), BY_CLASS[real_class(datetime)]),
+    **dict.fromkeys(("PastDate", "FutureDate"), BY_CLASS[real_class(date)]),
+    "NaiveDatetime": LOCAL_DATETIME,
+    "EmailStr": BY_CLASS[str],
+}
+
+
+@dataclass(eq=False)
+class Node:
+    """A type whose values are instances of `kind`. A bare Node stands for `Any`."""
+
+    kind: Any
+    choices: tuple[Any, ...] = field(default=(), kw_only=True)
+    """The values of a `Literal`."""
+
+    @property
+    def name(self) -> str:
+        """For schemas. The generic model `Page[int]` is `Page_int_`."""
+        return re.sub(r"[\[\], ]", "_", self.kind.__name__)
+
+
+@dataclass(eq=False)
+class Leaf(Node):
+    row: Scalar
+
+
+@dataclass(eq=False)
+class Url(Node):
+    """One of pydantic's URLs, which is sent as text."""
+
+
+@dataclass(eq=False)
+class Symbols(Node):
+    texts: dict[Any, str]
+
+
+@dataclass(eq=False)
+class Array(Node):
+    inner: Node
+
+
+@dataclass(eq=False)
+class Map(Node):
+    inner: Node
+
+
+@dataclass(eq=False)
+class Either(Node):
+    members: list[Node]
+
+
+@dataclass(eq=False)
+class Record(Node):
+    layout: Layout
+    fields: list[tuple[Field, Node]] = field(default_factory=list)
+    unsent: set[str] = field(default_factory=set)
+    """The names of fields that the schema lacks."""
+
+
+def members_of(node: Node) -> list[Node]:
+    """The members of a union, or else the type itself."""
+    return node.members if isinstance(node, Either) else [node]
+
+
+def takes_none(node: Node) -> bool:
+    return any(each.kind in (NoneType, object) for each in members_of(node))
+
+
+def takes(node: Node, value: Any) -> bool:
+    """Whether a union's value may be of this member. It does not look into the value."""
+    if node.choices:
+        return value in node.choices
+    if isinstance(node, Map) or (isinstance(node, Record) and node.layout.make is None):
+        return isinstance(value, Mapping)
+    return isinstance(value, node.kind) and not (isinstance(node, Array) and isinstance(value, str | bytes))
+
+
+def walk(root: Node) -> Iterator[Node]:
+    """Each node, once."""
+    waiting, seen = [root], {root}
+    while waiting:
+        yield (node := waiting.pop())
+        if isinstance(node, Record):
+            parts = {inner for _, inner in node.fields}
+        else:
+            parts = {node.inner} if isinstance(node, Array | Map) else set(members_of(node))
+        waiting += parts - seen
+        seen |= parts
+
+
+def no_place(hint: Any) -> ConfigurationError:
+    """For a type that no schema can describe."""
+    name = getattr(hint, "__name__", None) or str(hint)
+    return ConfigurationError(
+        f"{name} cannot be used in a schema; dataclasses, Structs, pydantic models, list[...] and dict[str, ...] can"
+    )
+
+
+def simple_default(default: Any) -> Any:
+    """A default that every schema language spells alike. `MISSING` for any other."""
+    if isinstance(default, Enum):
+        return _texts(type(default)).get(default, MISSING)
+    is_simple = default is None or isinstance(default, str | int | float) or default in ([], {})
+    return default if is_simple else MISSING
+
+
+def tree_of(hint: Any) -> Node:
+    """ConfigurationError if no schema can describe the type."""
+    return _Resolver().of(hint)
+
+
+class _Resolver:
+    def __init__(self) -> None:
+        self._records: Final[dict[type, Record]] = {}
+
+    def of(self, hint: Any, notes: tuple[Any, ...] = ()) -> Node:
+        origin, parts = get_origin(hint), get_args(hint)
+        if isinstance(hint, NewType):
+            return self.of(hint.__supertype__, notes)
+        if origin is Annotated:
+            inside = [inner for each in parts[1:] for inner in getattr(each, "metadata", ())]  # of pydantic's Field
+            return self.of(parts[0], (*parts[1:], *inside, *notes))
+        if origin in (Union, UnionType):
+            return Either(object, [self.of(each, notes) for each in parts])
+        if origin is Literal:
+            kind, *others = {type(each) for each in parts}
+            is_raw = others or (issubclass(kind, Enum) and issubclass(kind, int))
+            return replace(Node(object) if is_raw else self.of(kind), choices=parts)
+        if origin in (list, Sequence) and len(parts) == 1:
+            return Array(origin, self.of(parts[0]))
+        if origin in (dict, Mapping) and len(parts) == 2 and parts[0] is str:
+            return Map(origin, self.of(parts[1]))
+        return self._of_class(NoneType if hint is None else origin or hint, notes)
+
+    def _of_class(self, kind: Any, notes: tuple[Any, ...]) -> Node:
+        if kind is Any:
+            return Node(object)
+        if not isinstance(kind, type):
+            raise no_place(kind)
+        if row := _row(kind, notes):
+            return Leaf(row.kind, row)
+        if issubclass(kind, Enum):
+            return Symbols(kind, _texts(kind))
+        if kind.__module__ == "pydantic.networks" and hasattr(kind, "unicode_string"):
+            return Url(kind)
+        if kind not in self._records:
+            if (layout := layout_of(kind)) is None:
+                raise no_place(kind)
+            record = self._records[kind] = Record(kind, layout)  # before its fields, which may refer back to it
+            record.fields += [(each, self.of(each.hint)) for each in layout.fields]
+        return self._records[kind]
+
+
+def _row(kind: type, notes: tuple[Any, ...]) -> Scalar | None:
+    def noted(name: str) -> Any:
+        return next((found for each in notes if (found := getattr(each, name, None)) is not None), None)
+
+    if kind.__module__.startswith("pydantic."):
+        return _OF_PYDANTIC.get(kind.__name__)
+    row = BY_CLASS.get(real_class(kind))
+    if row is DECIMAL:
+        if digits := next((each for each in notes if isinstance(each, Digits)), None):
+            return decimal_of(digits)
+        if noted("max_digits") and noted("decimal_places") is not None:
+            return decimal_of(Digits(noted("max_digits"), noted("decimal_places")))
+    return LOCAL_DATETIME if row and row.kind is LOCAL_DATETIME.kind and noted("tz") is False else row
+
+
+def _texts(enum: type[Enum]) -> dict[Any, str]:
+    """The text of each member: its value, or its name if the values are not all text."""
+    are_text = all(isinstance(member.value, str) for member in enum)
+    return {member: str(member.value) if are_text else member.name for member in enum}

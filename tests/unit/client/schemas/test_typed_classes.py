@@ -1,0 +1,205 @@
+"""What each library's classes add to plain fields, and what a refusal says."""
+
+import json
+import math
+import subprocess
+import sys
+from dataclasses import InitVar, dataclass, field, make_dataclass
+from datetime import UTC, date, datetime
+from decimal import Decimal
+from typing import Annotated, Any, Generic, Literal, TypeVar
+from uuid import UUID, uuid4
+from zoneinfo import ZoneInfo
+
+import msgspec
+import pydantic
+import pytest
+
+from barnabas.client.errors import ConfigurationError
+from barnabas.client.schemas.formats import format_of, schema_of
+from barnabas.client.schemas.schema import Schema, WithReferences
+from tests.support.client.random_classes import EAST, Colour, Size
+
+T = TypeVar("T")
+FORMATS = pytest.mark.parametrize("format", ["AVRO", "JSON"])
+
+
+def again(format, value, schema=None):
+    codec = format_of(WithReferences(schema or schema_of(format, type(value))), type(value))
+    return codec.decode(codec.encode(value))
+
+
+def holder(hint, **options):
+    return make_dataclass("Holder", [("it", hint, field(**options))])
+
+
+def record_of(**types):
+    fields = [{"name": name, "type": each} for name, each in types.items()]
+    return Schema(json.dumps({"type": "record", "name": "Any", "fields": fields}))
+
+
+class Page(pydantic.BaseModel, Generic[T]):
+    items: list[T]
+
+
+class Account(pydantic.BaseModel, use_enum_values=True, extra="allow"):
+    name: str = pydantic.Field(alias="userName", min_length=1)
+    balance: Decimal | None = pydantic.Field(Decimal("1.50"), max_digits=5, decimal_places=2)
+    opened: pydantic.AwareDatetime = pydantic.Field(default_factory=lambda: datetime.now(UTC))
+    local: pydantic.NaiveDatetime = datetime(2020, 1, 1)
+    home: pydantic.HttpUrl | None = None
+    colour: Colour = pydantic.Field(Colour.RED, validate_default=True)
+    page: Page[int] = Page(items=[1])
+    password: str = pydantic.Field("", exclude=True)
+
+
+@pydantic.dataclasses.dataclass
+class Checked:
+    count: pydantic.PositiveInt = pydantic.Field(1)
+
+
+class Click(msgspec.Struct, rename="camel", kw_only=True, frozen=True):
+    seen_at: Annotated[datetime, msgspec.Meta(tz=False)]
+    size: Size = Size.SMALL
+    colour: Literal[Colour.RED] = Colour.RED
+
+
+@dataclass
+class Visit:
+    at: datetime
+    day: date = field(init=False)
+    cache: object = field(init=False, compare=False, default_factory=object)
+
+    def __post_init__(self):
+        self.day = self.at.date()
+
+
+@dataclass
+class Salted:
+    salt: InitVar[int]
+
+
+@dataclass(init=False)
+class Cents:
+    amount: int
+
+    def __init__(self, amount):
+        self.amount = amount * 100
+
+
+@FORMATS
+@pytest.mark.parametrize(
+    "value",
+    [
+        Account(userName="ada", home="https://shop.example/a", colour="blue"),
+        Checked(2),
+        Click(seen_at=datetime(2020, 1, 1)),
+        Visit(datetime(2020, 1, 1, 12, tzinfo=EAST)),
+    ],
+)
+def test_these_arrive_equal(format, value):
+    assert again(format, value) == value
+
+
+@pytest.mark.parametrize(
+    ("value", "reason"),
+    [
+        (Account(userName="ada", more=1), "^more: it would arrive changed"),
+        (Account(userName="ada", password="hunter2"), "^password: (?!.*hunter2)"),
+        (Account.model_construct(name=""), "(?s)could not make it again.*at least 1"),
+        (Visit(datetime(2020, 1, 1, tzinfo=EAST)), "^day: .*init=False"),
+        (Salted(1), "could not make it again.*salt"),
+        (Cents(1), "^amount: "),
+        (holder(datetime)(datetime(2020, 1, 1)), "^it: .*has no time zone"),
+        (holder(Cents)(Salted(1)), "^it: it is a Salted, not a Cents"),
+    ],
+)
+def test_a_refusal_names_the_field_and_the_reason(value, reason):
+    with pytest.raises(ValueError, match=reason):
+        again("AVRO", value)
+
+
+@pytest.mark.parametrize("value", [(1,), {1: 2}, [{"a": (1,)}]])
+def test_any_takes_only_what_json_gives_back(value):
+    with pytest.raises(ValueError, match="would"):
+        again("JSON", holder(Any)(value))
+
+
+def test_values_that_python_never_finds_equal_are_sent():
+    kind = make_dataclass("Reading", [("at", datetime), ("it", Decimal)], eq=False)
+    repeated = datetime(2025, 10, 26, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin"))
+    read = again("JSON", kind(repeated, Decimal("NaN")))
+    assert (read.at.timestamp(), read.it.is_nan()) == (repeated.timestamp(), True)
+    assert math.isnan(again("AVRO", Page[float](items=[math.nan])).items[0])
+
+
+def test_the_schema_uses_aliases_and_lacks_excluded_fields():
+    names = {name for kind in (Account, Click) for name in json.loads(schema_of("JSON", kind).text)["properties"]}
+    assert names & {"userName", "seenAt", "password"} == {"userName", "seenAt"}
+
+
+@FORMATS
+@pytest.mark.parametrize(("hint", "factory"), [(UUID, uuid4), (str, lambda: uuid4().hex), (date, date.today)])
+def test_a_default_that_varies_is_not_in_the_schema(format, hint, factory):
+    assert "default" not in schema_of(format, holder(hint, default_factory=factory)).text
+
+
+@pytest.mark.parametrize(
+    ("value", "schema"),
+    [
+        (holder(int)(5), record_of(it={"type": "long", "logicalType": "timestamp-millis"})),
+        (holder(str)(str(UUID(int=1))), record_of(it=["null", {"type": "string", "logicalType": "uuid"}])),
+        (holder(str)(None), record_of(it=["null", "string"])),
+        (holder(int, default=3)(), record_of()),
+    ],
+)
+def test_a_schema_of_the_users_takes_what_it_can_give_back(value, schema):
+    assert again("AVRO", value, schema) == value
+
+
+def test_text_for_a_uuid_must_be_one():
+    with pytest.raises(ValueError, match="not a valid uuid"):
+        again("AVRO", holder(str)("tea"), record_of(it={"type": "string", "logicalType": "uuid"}))
+
+
+def test_a_record_is_read_after_its_field_has_become_a_union():
+    old, new = holder(Checked), holder(Click | Checked)
+    written = WithReferences(schema_of("AVRO", old))
+    assert format_of(written, new).decode(format_of(written, old).encode(old(Checked(2)))) == new(Checked(2))
+
+
+def test_protobuf_takes_only_messages():
+    with pytest.raises(ConfigurationError, match="use Avro or JSON"):
+        schema_of("PROTOBUF", Account)
+
+
+FROZEN = """
+from __future__ import annotations
+import dataclasses, freezegun, sys
+from datetime import UTC, date, datetime
+
+@dataclasses.dataclass
+class Visit:
+    at: datetime
+    day: date
+
+def check():
+    from barnabas.client.schemas.formats import WithReferences, format_of, schema_of
+    from barnabas.streams.serdes import PYTHON, json_of
+
+    value = Visit(datetime.now(UTC), date.today())
+    formats = [format_of(WithReferences(schema_of(name, Visit)), Visit) for name in ("AVRO", "JSON")]
+    for each in (*formats, PYTHON, json_of(Visit)):
+        assert each.decode(each.encode(value)) == value
+
+for _ in range(2):
+    with freezegun.freeze_time("2020-01-01 12:00"):
+        check()
+    check()
+assert "pydantic" not in sys.modules
+"""
+
+
+@pytest.mark.long
+def test_dataclasses_work_under_freezegun_and_import_no_pydantic():
+    subprocess.run([sys.executable, "-c", FROZEN], check=True)
