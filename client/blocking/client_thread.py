@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NoReturn, Self, TypeVar
 import trio
 
 from barnabas.client.errors import ClientClosed, ConfigurationError
+from barnabas.net.real_clock import RealClock
 
 C = TypeVar("C", bound=AbstractAsyncContextManager[Any])
 T = TypeVar("T")
@@ -220,7 +221,7 @@ class ClientThread(Generic[C]):
         _threads.add(self)
         try:
             with self.turn:
-                trio.run(self._main, instruments=[_Turns(self.turn)])
+                trio.run(self._main, clock=RealClock(), instruments=[_Turns(self.turn)])
         except BaseException as error:  # noqa: BLE001 - raised in the thread that waits for it
             self._error = error
         finally:

@@ -16,6 +16,7 @@ import trio
 from barnabas.client.errors import ClientClosed, ConfigurationError
 from barnabas.client.guest.turns import Turns, best_turns, hooks_kept
 from barnabas.client.guest.waiting import Latch
+from barnabas.net.real_clock import RealClock
 
 
 class _Here(threading.local):
@@ -48,6 +49,7 @@ class Guest:
                 run_sync_soon_threadsafe=lambda turn: (first.append if self._turns is None else self._turns.soon)(turn),
                 done_callback=lambda outcome: self._end(getattr(outcome, "error", None)),
                 host_uses_signal_set_wakeup_fd=True,
+                clock=RealClock(),
             )
         trio.socket.set_custom_hostname_resolver(_Resolver())
         self._turns = best_turns(first.pop(), self._end)

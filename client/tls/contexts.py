@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import ssl
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -16,6 +15,7 @@ from barnabas.client.tls.ciphers import limit
 from barnabas.client.tls.pem import pem_text
 from barnabas.client.tls.settings import TlsMistake, TlsSettings
 from barnabas.client.tls.stores import Authorities, Identity, read_authorities, read_identity, shown
+from barnabas.net import real_time
 
 _OPEN_FILES: Final = Path("/proc/self/fd")
 _REASONS: Final = {
@@ -37,7 +37,7 @@ def client_context(settings: TlsSettings) -> ssl.SSLContext:
     limit(context, settings)
     authorities = read_authorities(settings)
     trust(context, authorities)
-    identity = read_identity(settings, CLIENT, authorities, time.time())
+    identity = read_identity(settings, CLIENT, authorities, real_time.wall())
     if identity is not None:
         identify(context, identity, settings)
     elif settings.get("ssl_keyfile") is not None:
