@@ -125,7 +125,8 @@ class Broker:
                 from barnabas.broker.test_controls import TestControls  # noqa: PLC0415 - saves 20 ms at start
 
                 parts, table, stay_fenced = self._parts, self._listeners.table, self._heartbeats.stay_fenced
-                controls = TestControls(table, parts.replicas, parts.cleaner, clock, stay_fenced, self._members)
+                lag = self._environment.retention_lag_ms
+                controls = TestControls(table, parts.replicas, parts.cleaner, clock, stay_fenced, self._members, lag)
                 made.append(controls.handle)
             return await made[0](request)
 

@@ -71,7 +71,9 @@ class TestControls:
         clock: MovableClock,
         stay_fenced: Callable[[bool], None],
         members: MemberConnections,
+        retention_lag_ms: Callable[[], int],
     ) -> None:
+        self._retention_lag_ms = retention_lag_ms
         self._members = members
         self._table = table
         self._of_today: list[Api] = []
@@ -159,7 +161,7 @@ class TestControls:
                 await self._cleaner.clean_now(partition)
 
     async def _retain(self, _: dict[str, Any]) -> None:
-        now_ms = self._replicas.wall_clock_ms()
+        now_ms = self._replicas.wall_clock_ms() - self._retention_lag_ms()
         for partition in list(self._replicas):
             if not partition.error:
                 start, moved = partition.retained_from(now_ms), trio.Event()

@@ -40,7 +40,10 @@ class HousekeepingConfig(msgspec.Struct, frozen=True):
 class LogHousekeeping:
     """See the module's text."""
 
-    def __init__(self, manager: ReplicaManager, config: HousekeepingConfig) -> None:
+    def __init__(
+        self, manager: ReplicaManager, config: HousekeepingConfig, retention_lag_ms: Callable[[], int] = lambda: 0
+    ) -> None:
+        self._retention_lag_ms: Final = retention_lag_ms
         self._manager: Final = manager
         self._config = config
         self._written: dict[tuple[str, int], int] = {}
@@ -94,7 +97,7 @@ class LogHousekeeping:
     def apply_retention(self) -> None:
         """Delete old segments."""
         manager = self._manager
-        now_ms = manager.wall_clock_ms()
+        now_ms = manager.wall_clock_ms() - self._retention_lag_ms()
         for partition in list(manager):
             if not partition.error:
                 try:

@@ -18,7 +18,9 @@ _LEAST_BACKOFF: Final = 0.1
 
 def wire_cleanup(context: BrokerContext) -> LogCleaner:
     """Returns the cleaner, which tests may ask to compact at once."""
-    housekeeping = LogHousekeeping(context.replicas, housekeeping_config(context.settings))
+    housekeeping = LogHousekeeping(
+        context.replicas, housekeeping_config(context.settings), context.environment.retention_lag_ms
+    )
     context.on_serving(housekeeping.start)
     expire_after = housekeeping.expire_producers_after
     context.changeable.add(named(PRODUCER_EXPIRATION), lambda new: partial(expire_after, new.int(PRODUCER_EXPIRATION)))

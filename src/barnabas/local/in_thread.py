@@ -23,8 +23,10 @@ from barnabas.controller.process import run_controller
 from barnabas.local.errors import EmbeddedError
 from barnabas.local.layout import bucket_settings, why_unfit
 from barnabas.local.secure.protection import BROKERS, client_listeners
+from barnabas.net import real_time
 from barnabas.net.addresses import host_port_text
 from barnabas.net.descriptors import raise_limit
+from barnabas.net.real_clock import RealClock
 from barnabas.net.transport import BACKLOG, Listener, Network, TcpNetwork, Transport
 from barnabas.protocol.types import random_uuid, uuid_text
 from barnabas.server.environment import Environment
@@ -54,6 +56,17 @@ _ONE_BROKER: Final = {
     "group.initial.rebalance.delay.ms": 0,
 }
 """Kafka's defaults for these need three brokers. Also, a new group does not wait for a second member."""
+
+
+def _clock_ms() -> int:
+    """The later of the real time and the test's. Python's clients stamp records with one and librdkafka with the other,
+    and a broker refuses records from its future.
+    """
+    return int((real_time.wall() + max(0.0, real_time.shift())) * 1000)
+
+
+def _retention_lag_ms() -> int:
+    return int(max(0.0, -real_time.shift()) * 1000)
 
 
 class _BoundNetwork:
@@ -101,7 +114,7 @@ class _Nodes:
     def run(self) -> None:
         """The thread's main function."""
         try:
-            trio.run(self._main)
+            trio.run(self._main, clock=RealClock())
         except BaseException as error:  # noqa: BLE001 - it is raised again where the block begins or ends
             self.error = cause_of(error)
         finally:
@@ -122,7 +135,9 @@ class _Nodes:
             listener.close()
 
     async def _run_nodes(self, listener: Listener, stop: StopRequest) -> None:
-        environment = Environment(network=_BoundNetwork(listener), disk=self._disk)
+        environment = Environment(
+            network=_BoundNetwork(listener), disk=self._disk, clock_ms=_clock_ms, retention_lag_ms=_retention_lag_ms
+        )
         controller_stop = StopRequest()
         async with trio.open_nursery() as nursery:
             controller = self._settings("controller", CONTROLLER_ID, listener.port)

@@ -17,6 +17,7 @@ from typing import IO
 from barnabas.local import control
 from barnabas.local.errors import LayoutError
 from barnabas.local.layout import Layout
+from barnabas.net import real_time
 
 PATIENCE_SECONDS = 30.0
 """Nodes whose supervisor was killed stop by themselves, within `barnabas.shutdown.timeout.ms`."""
@@ -31,11 +32,11 @@ def hold(layout: Layout) -> Iterator[None]:
         LayoutError: another `barnabas dev` runs on it, or the nodes of an earlier run do not stop.
     """
     with (layout.directory / ".dev.lock").open("w", encoding="utf-8") as lock:
-        deadline = time.monotonic() + PATIENCE_SECONDS
+        deadline = real_time.monotonic() + PATIENCE_SECONDS
         while not _locked(lock):
             if control.somebody_listens(layout.directory):
                 raise LayoutError(f"another `barnabas dev` runs on {layout.directory}")
-            if time.monotonic() > deadline:
+            if real_time.monotonic() > deadline:
                 raise LayoutError(f"an earlier `barnabas dev` left {_left_behind(layout)} running; kill them")
             time.sleep(POLL_SECONDS)
         yield

@@ -127,3 +127,5 @@ class Environment(msgspec.Struct, frozen=True):
     threads: Threads = in_thread
     bucket: Callable[[BucketLocation], AsyncBucket] = _real_bucket
     """Opens the bucket of tiered storage, and sends no request."""
+    retention_lag_ms: Callable[[], int] = lambda: 0
+    """How far retention stays behind `clock_ms`, for a test that has set its own clock back."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
@@ -9,23 +10,24 @@ from typing import TYPE_CHECKING, Any, Final
 from barnabas.client.blocking import Admin, Consumer
 from barnabas.local.probe import probe_status
 from barnabas.local.test_controls_client import OrderRefused, StillInUse, order
+from barnabas.net import real_time
 from barnabas.server.requests.injected_failures import FIXTURE_CLIENT_ID
 from barnabas.testing.errors import ClusterError
+from barnabas.testing.waiting import POLL_SECONDS
 
 if TYPE_CHECKING:
     from barnabas.local.secure.access import ClientAccess
     from barnabas.testing.processes import Cluster
 
-POLL_SECONDS: Final = 0.01
 _PATIENCE: Final = 120.0
 """For what takes a few seconds at most, on a busy machine."""
 
 
 def wait_until(is_done: Callable[[], object], what: str) -> None:
     """Raises ClusterError if that takes too long."""
-    deadline = time.monotonic() + _PATIENCE
+    deadline = real_time.monotonic() + _PATIENCE
     while not is_done():
-        if time.monotonic() > deadline:
+        if real_time.monotonic() > deadline:
             raise ClusterError(f"waited {_PATIENCE:g} s in vain until {what}")
         time.sleep(POLL_SECONDS)
 
@@ -44,6 +46,7 @@ class Connections:
             "client_id": FIXTURE_CLIENT_ID,
             **(access.barnabas if access else {}),
         }
+        self._opening: Final = threading.RLock()
         self._admin: Admin | None = None
         self._paused: frozenset[int] = frozenset()
         self._awake = bootstrap
@@ -56,7 +59,11 @@ class Connections:
 
     @property
     def admin(self) -> Admin:
-        """The admin client."""
+        """The admin client. Awaited waits ask for it from several threads."""
+        with self._opening:
+            return self._open_admin()
+
+    def _open_admin(self) -> Admin:
         brokers = [] if self._cluster is None else self._cluster.brokers
         paused = frozenset(node.id for node in brokers if node.is_paused)
         if self._admin is None or paused != self._paused:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 from barnabas.local import control
 from barnabas.local.layout import Layout
 from barnabas.local.probe import probe_ready, probe_status, probe_statuses
+from barnabas.net import real_time
 from barnabas.testing.errors import ClusterError as ClusterError
 from barnabas.testing.ports import claimed
 from barnabas.testing.ports import free_base_port as free_base_port
@@ -113,9 +114,9 @@ class ClusterNode:
         Raises:
             ClusterError: the node is not ready within `timeout` seconds.
         """
-        deadline = time.monotonic() + timeout
+        deadline = real_time.monotonic() + timeout
         while not self.ready():
-            if time.monotonic() > deadline:
+            if real_time.monotonic() > deadline:
                 raise ClusterError(f"{self.name} is not ready after {timeout:.0f} s: {self.status()}; log: {self.log}")
             time.sleep(POLL_SECONDS)
 

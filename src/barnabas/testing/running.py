@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from datetime import timedelta
@@ -24,11 +23,12 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.index import APIS
 from barnabas.testing import cluster, isolation
 from barnabas.testing.arguments import Topics, new_topic, new_topics, release_name
-from barnabas.testing.connections import POLL_SECONDS, Connections, wait_until
+from barnabas.testing.connections import Connections, wait_until
 from barnabas.testing.errors import ClusterError, NotRestored
 from barnabas.testing.isolation import successes
 from barnabas.testing.lag import count_records, partitions_of, unread_starts
 from barnabas.testing.share_lag import share_lag
+from barnabas.testing.waiting import Wait
 
 if TYPE_CHECKING:
     from barnabas.client import Admin as AsyncAdmin
@@ -161,25 +161,52 @@ class Kafka:
         committed: bool = False,
     ) -> list[ConsumerRecord[Any, Any]]:
         """The topic's records, as soon as there are `count`. AssertionError after `timeout` seconds."""
+        return self._for_records(topic, count, timeout, key=key, value=value, committed=committed).block(
+            "wait_for_records_async"
+        )
+
+    async def wait_for_records_async(
+        self,
+        topic: str,
+        count: int = 1,
+        timeout: float | timedelta = TIMEOUT,  # noqa: ASYNC109 - the failure says what was found
+        *,
+        key: Decoder | None = None,
+        value: Decoder | None = None,
+        committed: bool = False,
+    ) -> list[ConsumerRecord[Any, Any]]:
+        """`wait_for_records` for asyncio and trio. Other tasks run meanwhile."""
+        return await self._for_records(topic, count, timeout, key=key, value=value, committed=committed).in_task()
+
+    def _for_records(self, topic: str, count: int, timeout: float | timedelta, **options: Any) -> Wait[list[Any]]:
         count, seconds = nouns.offset(count, "count"), rules.seconds(timeout, "timeout")
-        deadline = time.monotonic() + seconds
-        while len(found := self.records(topic, key=key, value=value, committed=committed)) < count:
-            if time.monotonic() > deadline:
-                raise AssertionError(f"{topic} has {len(found)} of {count} records after {seconds:g} s: {found}")
-            time.sleep(POLL_SECONDS)
-        return found
+        return Wait(
+            lambda: self.records(topic, **options),
+            lambda found: len(found) >= count,
+            lambda found: f"{topic} has {len(found)} of {count} records after {seconds:g} s: {found}",
+            seconds,
+        )
 
     def wait_for_group(self, group: str, lag: int = 0, timeout: float | timedelta = TIMEOUT) -> None:
         """Return when the group has committed offsets, and at most `lag` records follow them. AssertionError after
         `timeout` seconds. For a share group, at most `lag` records are left to acknowledge or reject.
         """
+        self._for_group(group, lag, timeout).block("wait_for_group_async")
+
+    async def wait_for_group_async(self, group: str, lag: int = 0, timeout: float | timedelta = TIMEOUT) -> None:  # noqa: ASYNC109
+        """`wait_for_group` for asyncio and trio. Other tasks run meanwhile."""
+        await self._for_group(group, lag, timeout).in_task()
+
+    def _for_group(self, group: str, lag: int, timeout: float | timedelta) -> Wait[int | None]:
         lag, seconds = nouns.offset(lag, "lag"), rules.seconds(timeout, "timeout")
-        deadline = time.monotonic() + seconds
-        while (behind := self._lag(group, most=lag + 1)) is None or behind > lag:
-            if time.monotonic() > deadline:
-                state = "committed nothing" if behind is None else f"{self.lag(group)} records left to read"
-                raise AssertionError(f"the group {group} has {state} after {seconds:g} s")
-            time.sleep(POLL_SECONDS)
+
+        def complaint(behind: int | None) -> str:
+            state = "committed nothing" if behind is None else f"{self.lag(group)} records left to read"
+            return f"the group {group} has {state} after {seconds:g} s"
+
+        return Wait(
+            lambda: self._lag(group, most=lag + 1), lambda left: left is not None and left <= lag, complaint, seconds
+        )
 
     def lag(self, group: str) -> int | None:
         """How many records follow the group's committed offsets, or None if it has committed none.

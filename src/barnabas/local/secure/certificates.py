@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import ipaddress
+import sys
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.local.errors import CertificateError
 from barnabas.local.secure.protection import AUTHORITY_FILE, NODES, write_secret
+from barnabas.net import real_time
 
 try:
     from cryptography import x509
@@ -67,13 +69,13 @@ class Authority:
             ),
             False,
         )
-        certificate = (
+        certificate = _signed(
             _builder(name, name, key, AUTHORITY_DAYS)
             .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
             .add_extension(
                 x509.KeyUsage(digital_signature=True, key_cert_sign=True, crl_sign=True, **may), critical=True
-            )
-            .sign(key, hashes.SHA256())
+            ),
+            key,
         )
         write_secret(directory / _KEY_FILE, _key_pem(key))
         (directory / AUTHORITY_FILE).write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
@@ -89,7 +91,7 @@ class Authority:
             ]
         )
         authority = x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key())
-        certificate = (
+        certificate = _signed(
             _builder(subject, self.certificate.subject, key, NODE_DAYS)
             .add_extension(x509.SubjectAlternativeName([_general_name(name) for name in names]), critical=False)
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
@@ -97,16 +99,27 @@ class Authority:
                 x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]),
                 critical=False,
             )
-            .add_extension(authority, critical=False)
-            .sign(self._key, hashes.SHA256())
+            .add_extension(authority, critical=False),
+            self._key,
         )
         return (_key_pem(key) + certificate.public_bytes(serialization.Encoding.PEM)).decode()
+
+
+def _signed(builder: x509.CertificateBuilder, key: Any) -> x509.Certificate:
+    """cryptography keeps the first `datetime` class that it sees. With freezegun's, it would fail after the freeze."""
+    module = vars(sys.modules["datetime"])
+    current = module["datetime"]
+    module["datetime"] = real_time.real_class(current)
+    try:
+        return builder.sign(key, hashes.SHA256())
+    finally:
+        module["datetime"] = current
 
 
 def _builder(
     subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePrivateKey, days: int
 ) -> x509.CertificateBuilder:
-    now = datetime.now(UTC)
+    now = datetime.fromtimestamp(real_time.wall(), UTC)
     return (
         x509.CertificateBuilder()
         .subject_name(subject)

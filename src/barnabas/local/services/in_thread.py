@@ -12,6 +12,7 @@ import trio
 
 from barnabas.local.errors import ClusterError
 from barnabas.local.services.service import Service
+from barnabas.net.real_clock import RealClock
 from barnabas.server.failure import cause_of
 from barnabas.server.logging import set_up_embedded
 from barnabas.server.requests.injected_failures import FIXTURE_CLIENT_ID
@@ -35,7 +36,7 @@ class _Thread:
     def run(self) -> None:
         """The thread's main function."""
         try:
-            trio.run(self._main)
+            trio.run(self._main, clock=RealClock())
         except BaseException as error:  # noqa: BLE001 - it is raised again where the block begins or ends
             self.error = cause_of(error)
         finally:

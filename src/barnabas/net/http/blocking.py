@@ -6,11 +6,11 @@ import errno
 import os
 import selectors
 import socket
-import time
 from collections.abc import Iterable
 from contextlib import ExitStack, closing
 from typing import Final
 
+from barnabas.net import real_time
 from barnabas.net.addresses import host_port_text
 from barnabas.net.http.conversation import PIECE, Conversation, Request, Response
 
@@ -28,7 +28,7 @@ def ask(address: Address, request: Request, seconds: float) -> Response:
 def ask_at_once(addresses: Iterable[Address], request: Request, seconds: float) -> dict[Address, Response | OSError]:
     """The answer or the error from each address. Silent ones cost `seconds` only once, however many there are."""
     answers: dict[Address, Response | OSError] = dict.fromkeys(addresses, TimeoutError("timed out"))
-    deadline = time.monotonic() + seconds
+    deadline = real_time.monotonic() + seconds
     with selectors.DefaultSelector() as selector, ExitStack() as calls:
         due = [calls.enter_context(closing(_Call(address, request, selector))) for address in answers]
         while True:
@@ -42,7 +42,7 @@ def ask_at_once(addresses: Iterable[Address], request: Request, seconds: float) 
                     if response is not None:
                         answers[call.address] = response
                         call.close()
-            left = deadline - time.monotonic()
+            left = deadline - real_time.monotonic()
             if left <= 0 or not selector.get_map():
                 return answers
             due = [key.data for key, _ in selector.select(left)]

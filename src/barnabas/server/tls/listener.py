@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import ssl
-import time
 from math import inf
 from typing import Final
 
 import trio
 
 from barnabas.client.tls.certificates import read_certificate
+from barnabas.net import real_time
 from barnabas.net.tls import SaidNothing, TlsTransport
 from barnabas.net.transport import Transport
 from barnabas.server.authentication.principal import ANONYMOUS, Principal
@@ -56,7 +56,7 @@ class TlsListener:
         if self._profile.is_spared:
             advice = f"with SASL_SSL, only listener.name.{name.lower()}.{CLIENT_AUTH} asks clients for certificates"
             log.warning(f"{CLIENT_AUTH} does not apply to this listener", listener=name, advice=advice)
-        if identity is not None and (flaw := out_of_date(identity.certificate, time.time())):
+        if identity is not None and (flaw := out_of_date(identity.certificate, real_time.wall())):
             log.error("clients will refuse the certificate", listener=name, reason=f"it {flaw}")
 
     def check_request(self, settings: Settings) -> None:

@@ -12,7 +12,6 @@ Clients then make a full handshake.
 from __future__ import annotations
 
 import ssl
-import time
 from math import inf
 from pathlib import Path
 from typing import Final
@@ -23,6 +22,7 @@ from barnabas.client.tls.certificates import CLIENT, SERVER
 from barnabas.client.tls.ciphers import limit
 from barnabas.client.tls.contexts import identify, trust
 from barnabas.client.tls.stores import Authorities, Identity, files_of, read_authorities, read_identity
+from barnabas.net import real_time
 from barnabas.server.logging import get_logger
 from barnabas.server.settings.settings import SettingsError
 from barnabas.server.tls.profile import Profile
@@ -75,13 +75,13 @@ class RenewedContext:
             stamps = self._stamps()
             if stamps != self._seen:
                 self._refusals = []
-            if stamps != self._seen or time.time() >= self._retry_at:
+            if stamps != self._seen or real_time.wall() >= self._retry_at:
                 self._seen = stamps
                 self._reload()
                 if (stamps := self._stamps()) != self._seen:  # a kubelet has swapped both files between our two reads
                     self._seen = stamps
                     self._reload()
-        if time.time() >= self._sessions_end:
+        if real_time.wall() >= self._sessions_end:
             self._use(self.identity, self.authorities)
         return self._context
 
@@ -106,7 +106,7 @@ class RenewedContext:
     ) -> str | None:
         if identity is None or self.identity is None:
             return None
-        old, new, now = Stores(self.identity, self.authorities), Stores(identity, authorities), time.time()
+        old, new, now = Stores(self.identity, self.authorities), Stores(identity, authorities), real_time.wall()
         is_named = profile.tls.get("ssl_certfile") != self._profile.tls.get("ssl_certfile")
         if is_named and not is_request:
             return why_out_of_date(old, new, now)
@@ -117,14 +117,14 @@ class RenewedContext:
     def _reload(self) -> None:
         profile, before = self._profile, (self.identity, self.authorities)
         refusals: list[str] = []
-        retry_at = time.time() + _RETRY_SECONDS
+        retry_at = real_time.wall() + _RETRY_SECONDS
         try:
             authorities = _read_authorities(profile)
         except SettingsError as error:
             authorities, refusals = self.authorities, error.mistakes
         try:
             identity = _read_identity(profile, authorities)
-            if identity is not None and time.time() < identity.certificate.begin:
+            if identity is not None and real_time.wall() < identity.certificate.begin:
                 retry_at = min(retry_at, identity.certificate.begin)
             if not _is_same(identity, self.identity):
                 if reason := self._why_not(profile, identity, authorities, is_request=False):
@@ -164,7 +164,7 @@ def _read_authorities(profile: Profile) -> Authorities:
 
 def _read_identity(profile: Profile, authorities: Authorities) -> Identity | None:
     with profile.reporting():
-        identity = read_identity(profile.tls, CLIENT if profile.connects else SERVER, authorities, time.time())
+        identity = read_identity(profile.tls, CLIENT if profile.connects else SERVER, authorities, real_time.wall())
     if identity is None and not profile.connects:
         raise profile.mistake("ssl_certfile", f"is not set, and {profile.listener} is a listener with TLS")
     return identity

@@ -18,6 +18,7 @@ import trio
 
 from barnabas.client.background import Background
 from barnabas.client.either_loop import on_trio, under_asyncio
+from barnabas.net.real_clock import RealClock
 from barnabas.streams.errors import StreamsError
 from barnabas.streams.runtime.instance import Instance
 from barnabas.streams.runtime.waiting import log
@@ -152,7 +153,7 @@ def _in_thread(instance: Instance, loop: Loop) -> Iterator[None]:
 
 def _run_loop(serve: Callable[[], Awaitable[None]], loop: Loop) -> None:
     if loop == "trio":
-        trio.run(serve)
+        trio.run(serve, clock=RealClock())
     else:
         import asyncio  # noqa: PLC0415 - only programs on asyncio pay for its import
 
