@@ -39,6 +39,8 @@ _NATURAL: Final[Mapping[str, Any]] = {
     "map": Mapping,
     "record": Mapping,
 }
+_ARRIVING: Final = {"int": int, "float": float, "enum": str, "fixed": bytes}
+"""For the types that the table of scalars lacks."""
 _DATE: Final = BY_AVRO_NAME["date"]
 _BRANCH_KEY: Final = "-type"
 """In fastavro, this key of a dict names its record."""
@@ -216,7 +218,7 @@ def _exact_leaf(type: AvroType, checks: Checks) -> Check:
     logical, convert, fitting = _class_of(type), _plain(type), _always_fitting(type)
     name = logical_type(type).get("logicalType") or type.name or type.kind
     row = _row_of(type)
-    flaw, arriving = (row.flaw, row.kind) if row else (None, {"int": int, "enum": str, "fixed": bytes}.get(type.kind))
+    flaw, arriving = (row.flaw, row.kind) if row else (None, _ARRIVING.get(type.kind))
 
     def check(value: Any) -> Any:
         if value.__class__ is fitting:

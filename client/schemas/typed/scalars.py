@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import base64
-import struct
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from datetime import MAXYEAR, MINYEAR, UTC, date, datetime, time, timedelta
 from decimal import Context, Decimal
 from fractions import Fraction
-from math import isfinite
 from types import NoneType
 from typing import Any, Final, TypeAlias
 from uuid import UUID
@@ -100,18 +98,9 @@ def _no_uuid(text: str) -> str | None:
     return None
 
 
-def _over_32_bits(value: float) -> str | None:
-    is_kept = not isfinite(value) or struct.unpack("f", struct.pack("f", value))[0] == value
-    return None if is_kept else "would be rounded to 32 bits: make the schema's float a double"
-
-
 def _in_millis(row: Scalar, base: str) -> Scalar:
-    def flaw(value: Any) -> str | None:
-        if value.microsecond % 1000:
-            return "would lose its microseconds: round it to milliseconds"
-        return row.flaw(value) if row.flaw else None
-
-    return replace(row, avro=_logical(base, row.avro["logicalType"].replace("micros", "millis")), flaw=flaw)
+    """No derived schema has these. A user who writes one has chosen its precision, so finer times are cut."""
+    return replace(row, avro=_logical(base, row.avro["logicalType"].replace("micros", "millis")))
 
 
 LOCAL_DATETIME: Final = _temporal(datetime, _logical("long", "local-timestamp-micros"), "date-time", _micros, _has_zone)
@@ -140,7 +129,6 @@ _DERIVED: Final = (
     DECIMAL,
 )
 _OTHERS: Final = (
-    Scalar(float, "float", {"type": "number"}, flaw=_over_32_bits),
     LOCAL_DATETIME,
     _in_millis(LOCAL_DATETIME, "long"),
     _in_millis(_INSTANT, "long"),

@@ -157,6 +157,13 @@ def test_a_schema_of_the_users_takes_what_it_can_give_back(value, schema):
     assert again("AVRO", value, schema) == value
 
 
+@pytest.mark.parametrize("make", [make_dataclass, lambda name, fields: pydantic.create_model(name, **dict(fields))])
+def test_a_schema_of_the_users_sets_the_precision(make):
+    kind, at = make("Reading", [("at", datetime), ("it", float)]), datetime(2020, 1, 1, tzinfo=UTC)
+    schema = record_of(at={"type": "long", "logicalType": "timestamp-millis"}, it="float")
+    assert again("AVRO", kind(at=at.replace(microsecond=7), it=1 + 1e-12), schema) == kind(at=at, it=1.0)
+
+
 def test_text_for_a_uuid_must_be_one():
     with pytest.raises(ValueError, match="not a valid uuid"):
         again("AVRO", holder(str)("tea"), record_of(it={"type": "string", "logicalType": "uuid"}))
