@@ -69,7 +69,8 @@ class AvroFormat:
             schemaless_writer(stream, self._schema, {FIELD: checked} if self._is_inside else checked)
             if shapes is not None and (shapes.may_change or shapes.is_ambiguous):
                 if shapes.is_ambiguous or self._checks.conversions != conversions:
-                    check_arrival(value, self._decode, stream.getvalue(), blames_class=shapes.may_change)
+                    data, is_coarse = stream.getvalue(), self._checks.is_coarse
+                    check_arrival(value, self._decode, data, blames_class=shapes.may_change, is_coarse=is_coarse)
                 else:  # `plain` is just what a reader decodes
                     check_arrival(value, shapes.back, plain, blames_class=True)
         except BAD_VALUE as error:

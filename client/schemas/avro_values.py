@@ -52,6 +52,8 @@ class Checks:
     def __init__(self, *, is_exact: bool) -> None:
         self.conversions = 0
         """How many values the exact checks have passed that arrive as another class, such as 2.0 for an `int`."""
+        self.is_coarse = False
+        """Whether the schema has times in milliseconds or floats of 32 bits."""
         self._is_exact: Final = is_exact
         self._records: Final[dict[AvroType, Check]] = {}
 
@@ -65,6 +67,7 @@ class Checks:
             if type.kind == "map":
                 return _map(inner)
             return _array(inner, _always_fitting(type.inner), list if self._is_exact else Collection)
+        self.is_coarse |= _is_coarse(type)
         check = _exact_leaf(type, self) if self._is_exact else _leaf(type)
         if type.kind in ("int", "long") and not logical_type(type):
             least, most = -_limit(type), _limit(type)
@@ -156,14 +159,17 @@ def _rank(kind: type, branch: AvroType) -> int | None:
     if issubclass(kind, bool):
         return 0 if branch.kind == "boolean" else None
     if logical is not None and issubclass(kind, logical):
-        is_coarse = logical_type(branch).get("logicalType", "").endswith("millis")
-        return 2 if logical is _DATE.kind and issubclass(kind, datetime) else int(is_coarse)
+        return 2 if logical is _DATE.kind and issubclass(kind, datetime) else int(_is_coarse(branch))
     if issubclass(kind, _NATURAL[branch.kind]):
         return int(logical is not None or branch.kind == "float")
     if branch.kind in ("float", "double") and issubclass(kind, Real):
         return 2 + (branch.kind == "float")
     is_list = branch.kind == "array" and issubclass(kind, Collection)
     return 2 if is_list or (logical is _DATE.kind and issubclass(kind, str)) else None
+
+
+def _is_coarse(type: AvroType) -> bool:
+    return type.kind == "float" or logical_type(type).get("logicalType", "").endswith("millis")
 
 
 def _distance(value: Mapping[str, Any], branch: AvroType) -> tuple[int, int]:

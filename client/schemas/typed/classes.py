@@ -102,7 +102,7 @@ def _of_dataclass(kind: Any) -> Layout:
         and not any(inspect.isdatadescriptor(each) and not inspect.ismemberdescriptor(each) for each in attributes)
     )
     fields = [_field(each.name, each, hints[each.name], dataclasses.MISSING) for each in declared if each.init]
-    return Layout(fields, kind, is_plain)
+    return Layout(fields, _constructor(kind), is_plain)
 
 
 def _of_struct(kind: Any) -> Layout:
@@ -129,7 +129,24 @@ def _of_model(kind: Any) -> Layout:
         for name, each in kind.model_fields.items()
         if not each.exclude
     ]
-    return Layout(fields, partial(_validated, kind), is_plain=False)
+    if len({each.name for each in fields}) < len(fields):
+        raise ConfigurationError(f"{kind.__name__}: an alias gives two fields the same name")
+    make = _constructor(kind) if kind.__pydantic_custom_init__ else partial(_validated, kind)
+    return Layout(fields, make, is_plain=False)
+
+
+def _constructor(kind: Any) -> Any:
+    """The `__init__` of pydantic's classes takes aliases, and silently ignores the names behind them."""
+    config = getattr(kind, "model_config", None) or getattr(kind, "__pydantic_config__", {})
+    aliases = {
+        name: alias
+        for name, each in getattr(kind, "__pydantic_fields__", {}).items()
+        for alias in getattr(each.validation_alias, "choices", [each.validation_alias])
+        if isinstance(alias, str)
+    }
+    if not aliases or not config.get("validate_by_alias", True):
+        return kind
+    return lambda **fields: kind(**{aliases.get(name, name): value for name, value in fields.items()})
 
 
 def _validated(kind: Any, /, **fields: Any) -> Any:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from datetime import datetime
+from datetime import datetime, time, timedelta
+from math import isclose
 from typing import Any, Final
 
 from barnabas.client.schemas.typed.classes import MISSING, state_of
@@ -28,6 +29,9 @@ class Misfit(ValueError):
     def __str__(self) -> str:
         return f"{'.'.join(reversed(self.path))}: {self.reason}" if self.path else self.reason
 
+    def __repr__(self) -> str:
+        return f"Misfit({str(self)!r})"
+
     def inside(self, name: str) -> Misfit:
         """Itself, with one more field around it."""
         self.path.append(name)
@@ -38,19 +42,28 @@ def not_valid(value: Any, name: str) -> Misfit:
     return Misfit(f"{value!r:.100} is not a valid {name}")
 
 
-def check_arrival(sent: Any, read: Convert, data: Any, *, blames_class: bool) -> None:
-    """Raise Misfit unless `read(data)` gives back what was sent."""
+def check_arrival(sent: Any, read: Convert, data: Any, *, blames_class: bool, is_coarse: bool = False) -> None:
+    """Raise Misfit unless `read(data)` gives back what was sent. `is_coarse`: the schema rounds some values."""
     try:
         arrived = read(data)
     except BAD_VALUE as error:
         raise Misfit(f"a reader could not make it again: {error}") from error
-    _compare(sent, arrived, _UNSENT if blames_class else "")
+    _compare(sent, arrived, _UNSENT if blames_class else "", is_coarse)
 
 
-def _compare(sent: Any, arrived: Any, advice: str) -> None:
+def _is_rounded(sent: Any, arrived: Any) -> bool:
+    """To milliseconds, or to a float of 32 bits."""
+    if isinstance(sent, datetime) and isinstance(arrived, datetime) and bool(sent.tzinfo) == bool(arrived.tzinfo):
+        return abs(sent - arrived) < timedelta(milliseconds=1)
+    if isinstance(sent, time):
+        return bool(sent.replace(microsecond=sent.microsecond // 1000 * 1000) == arrived)
+    return isinstance(sent, float) and isinstance(arrived, float) and isclose(sent, arrived, rel_tol=2**-23)
+
+
+def _compare(sent: Any, arrived: Any, advice: str, is_coarse: bool) -> None:
     """Unlike `==`, this accepts NaN, classes without `__eq__`, and times in the hour that a zone repeats."""
     try:
-        if sent == arrived or (sent != sent and arrived != arrived):
+        if sent == arrived or (sent != sent and arrived != arrived) or (is_coarse and _is_rounded(sent, arrived)):
             return
     except AttributeError:  # a field with init=False that was never set
         pass
@@ -65,6 +78,6 @@ def _compare(sent: Any, arrived: Any, advice: str) -> None:
         raise Misfit(f"it would arrive changed{advice}")  # without the value: an unsent field may hold a secret
     for name in {**sent, **arrived}:
         try:
-            _compare(sent.get(name, MISSING), arrived.get(name, MISSING), advice)
+            _compare(sent.get(name, MISSING), arrived.get(name, MISSING), advice, is_coarse)
         except Misfit as error:
             raise error.inside(str(name)) from None

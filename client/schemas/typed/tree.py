@@ -34,7 +34,7 @@ class Node:
     @property
     def name(self) -> str:
         """For schemas. The generic model `Page[int]` is `Page_int_`."""
-        return re.sub(r"[\[\], ]", "_", self.kind.__name__)
+        return re.sub(r"\W", "_", self.kind.__name__)
 
 
 @dataclass(eq=False)
@@ -146,7 +146,7 @@ class _Resolver:
             return replace(Node(object) if is_raw else self.of(kind), choices=parts)
         if origin in (list, Sequence) and len(parts) == 1:
             return Array(origin, self.of(parts[0]))
-        if origin in (dict, Mapping) and len(parts) == 2 and parts[0] is str:
+        if origin in (dict, Mapping) and len(parts) == 2 and self.of(parts[0]).kind is str:
             return Map(origin, self.of(parts[1]))
         return self._of_class(NoneType if hint is None else origin or hint, notes)
 

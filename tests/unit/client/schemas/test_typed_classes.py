@@ -7,7 +7,7 @@ import sys
 from dataclasses import InitVar, dataclass, field, make_dataclass
 from datetime import UTC, date, datetime
 from decimal import Decimal
-from typing import Annotated, Any, Generic, Literal, TypeVar
+from typing import Annotated, Any, Generic, Literal, TypedDict, TypeVar
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
@@ -58,6 +58,18 @@ class Checked:
     count: pydantic.PositiveInt = pydantic.Field(1)
 
 
+@pydantic.dataclasses.dataclass
+class Aliased:
+    count: int = pydantic.Field(1, alias="Count")
+
+
+class OwnInit(pydantic.BaseModel):
+    counts: dict[pydantic.StrictStr, int] = pydantic.Field({}, alias="Counts")
+
+    def __init__(self, **fields):
+        super().__init__(**fields)
+
+
 class Click(msgspec.Struct, rename="camel", kw_only=True, frozen=True):
     seen_at: Annotated[datetime, msgspec.Meta(tz=False)]
     size: Size = Size.SMALL
@@ -93,6 +105,8 @@ class Cents:
     [
         Account(userName="ada", home="https://shop.example/a", colour="blue"),
         Checked(2),
+        Aliased(Count=2),
+        OwnInit(Counts={"tea": 2}),
         Click(seen_at=datetime(2020, 1, 1)),
         Visit(datetime(2020, 1, 1, 12, tzinfo=EAST)),
     ],
@@ -162,6 +176,34 @@ def test_a_schema_of_the_users_sets_the_precision(make):
     kind, at = make("Reading", [("at", datetime), ("it", float)]), datetime(2020, 1, 1, tzinfo=UTC)
     schema = record_of(at={"type": "long", "logicalType": "timestamp-millis"}, it="float")
     assert again("AVRO", kind(at=at.replace(microsecond=7), it=1 + 1e-12), schema) == kind(at=at, it=1.0)
+
+
+def test_the_precision_also_holds_where_the_bytes_are_read_back():
+    class Opened(TypedDict):
+        at: datetime
+        load: float
+
+    kind, at = holder(Opened | Checked), datetime(2020, 1, 1, tzinfo=UTC)
+    schema = Schema(schema_of("AVRO", kind).text.replace("micros", "millis").replace("double", "float"))
+    assert again("AVRO", kind({"at": at.replace(microsecond=7), "load": 1 + 1e-12}), schema).it == {"at": at, "load": 1}
+
+
+def test_a_generic_model_has_a_valid_name():
+    assert json.loads(schema_of("AVRO", Page[Literal["a.b"]]).text)["name"].isidentifier()
+
+
+@pytest.mark.parametrize(
+    "hint",
+    [
+        pydantic.SecretStr,
+        pydantic.RootModel[int],
+        int | msgspec.UnsetType,
+        pydantic.create_model("Twice", a=(int, pydantic.Field(serialization_alias="b")), b=int),
+    ],
+)
+def test_types_without_a_schema_are_refused_at_once(hint):
+    with pytest.raises(ConfigurationError):
+        schema_of("JSON", holder(hint))
 
 
 def test_text_for_a_uuid_must_be_one():
