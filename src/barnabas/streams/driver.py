@@ -21,6 +21,7 @@ from barnabas.client.positions import ConsumerRecord
 from barnabas.streams.errors import RecordError, SchemaNotLookedUp, StreamsError
 from barnabas.streams.policies import Policies
 from barnabas.streams.serdes import BYTES, Declared, Serde, serde_of
+from barnabas.streams.serdes.plain import unchecked
 from barnabas.streams.serdes.registry import without_registry
 from barnabas.streams.steps.batch import Headers, RawColumns
 from barnabas.streams.task.inputs import milliseconds
@@ -131,7 +132,7 @@ class TestDriver:
         source = self._readers[topic].plan.sources[topic]
         key, value = (
             item if item is None or isinstance(item, bytes) else self._converted(serde.encode, item)
-            for serde, item in ((source.key, key), (source.value, value))
+            for serde, item in ((source.key, key), (unchecked(source.value), value))
         )
         pairs = tuple(headers.items() if isinstance(headers, dict) else headers)
         if not isinstance(timestamp, int):
