@@ -8,6 +8,7 @@ import anyio
 import freezegun
 import pytest
 import time_machine
+import trio
 from confluent_kafka import Producer as ConfluentProducer
 
 from barnabas import client
@@ -107,3 +108,35 @@ def test_waits_in_a_loop_end(barnabas, loop):
         assert scope.cancelled_caught
 
     anyio.run(main, backend=loop)
+
+
+@FREEZERS
+def test_several_brokers_under_a_frozen_clock(freeze):
+    any_time = {"log.retention.ms": -1, "log.message.timestamp.after.max.ms": 2**62}
+    with freeze(PAST), kafka(topics="orders", brokers=2, settings=any_time) as running:
+        running.move_leader("orders")
+        with Producer(running.bootstrap) as producer:
+            producer.send("orders", b"past")
+            running.apply_retention()
+            with freeze(FUTURE):
+                producer.send("orders", b"future")
+        assert running.values("orders") == [b"past", b"future"]
+        running.reset()
+
+
+async def time_of_a_retried_record(barnabas):
+    async with client.Producer(barnabas.bootstrap) as producer:
+        barnabas.fail("Produce", error="NOT_LEADER_OR_FOLLOWER")  # the retry needs a timer
+        await producer.send("orders", b"a book")
+    [record] = await barnabas.wait_for_records_async("orders", timeout=SECONDS)
+    return datetime.fromtimestamp(record.timestamp / 1000, UTC)
+
+
+async def test_the_trio_client_under_time_machine(barnabas):
+    with time_machine.travel(PAST, tick=False):
+        assert await time_of_a_retried_record(barnabas) == PAST
+
+
+def test_the_trio_client_under_freezegun(barnabas):
+    with freezegun.freeze_time(PAST, tick=True):
+        assert trio.run(time_of_a_retried_record, barnabas).date() == PAST.date()
