@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import NoneType
 from typing import Final
 
-from barnabas.client.schemas.typed.tree import Array, Either, Map, Node, Record, members_of
+from barnabas.client.schemas.typed.tree import Array, Either, Map, Node, Record, members_of, takes, walk
 from barnabas.protocol.schema_languages.avro_types import AvroType, simple_name
 
 DROPPED: Final = "barnabas.dropped"
@@ -46,7 +46,13 @@ def pair(root: Node, schema: AvroType) -> None:
                     seen[record].add(branch)
                     types = {each.name: each.type for each in branch.fields}
                     waiting += [(inner, types[field.name]) for field, inner in record.fields if field.name in types]
+    dicts = [[each for each in members_of(node) if takes(each, {})] for node in walk(root)]
+    rivals = {inner for several in dicts if len(several) > 1 for each in several for inner in walk(each)}
     for record, schemas in seen.items():
-        record.unsent = {field.name for field, _ in record.fields} - {f.name for each in schemas for f in each.fields}
+        declared, written = (
+            {field.name for field, _ in record.fields},
+            {f.name for each in schemas for f in each.fields},
+        )
+        record.unsent, record.known = declared - written, None if record in rivals else declared | written
     for union, kept in used.items():
         union.members = [each for each in union.members if each in kept or not isinstance(each, Record)]

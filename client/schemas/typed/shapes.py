@@ -219,15 +219,16 @@ def _is_parametrized(kind: type, generic: type) -> bool:
 
 
 def _of_typed_dict(node: Record, shapes: Mapping[str, Shape], is_avro: bool) -> Shape:
-    """Avro writes null for a missing key. Where None is a value of the key's type, the key must therefore be there.
+    """A dict has the keys of the schema that it was read with. So that it can be sent on, Avro leaves out unknown keys.
 
-    Elsewhere None counts as missing: earlier releases read such keys as None, and streams have stored those dicts.
+    Avro writes null for a missing key, so None counts as missing unless the key's type allows it.
     """
     convert = _fields_out(node, shapes)
     backs = [(name, shape.back) for name, shape in shapes.items() if shape.back]
     fields = [(field, inner) for field, inner in node.fields if is_avro and field.name not in node.unsent]
     optional = [field.name for field, inner in fields if not field.is_required and not takes_none(inner)]
-    needed = [field.name for field, _ in fields if field.name not in optional]
+    needed = [field.name for field, _ in fields if node.known is None and field.name not in optional]
+    known = node.known
 
     def out(value: Any) -> Any:
         if type(value) is not dict and not isinstance(value, Mapping):
@@ -235,7 +236,9 @@ def _of_typed_dict(node: Record, shapes: Mapping[str, Shape], is_avro: bool) -> 
         for name in needed:
             if name not in value:
                 raise Misfit("it is missing, and Avro cannot leave it out").inside(name)
-        return convert({**value})
+        if known is None or known.issuperset(value):
+            return convert({**value})
+        return convert({name: each for name, each in value.items() if name in known})
 
     def back(found: Any) -> Any:
         found = {**found}  # fastavro may share a schema's defaults among records

@@ -73,6 +73,8 @@ class Record(Node):
     fields: list[tuple[Field, Node]] = field(default_factory=list)
     unsent: set[str] = field(default_factory=set)
     """The names of fields that the schema lacks."""
+    known: set[str] | None = None
+    """The names that the class or its Avro schema has. None where a dict's keys choose among a union's members."""
 
 
 def members_of(node: Node) -> list[Node]:

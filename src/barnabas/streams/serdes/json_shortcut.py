@@ -16,10 +16,8 @@ from barnabas.net.real_time import real_class
 
 Encode: TypeAlias = Callable[[Any], bytes]
 
-_SCALARS: Final = [
-    (inspect.type_info(kind), kind)
-    for kind in map(real_class, (str, int, bool, NoneType, bytes, datetime, date, time, timedelta, Decimal, UUID))
-]
+_KEPT: Final[list[type]] = [str, int, bool, NoneType, bytes, datetime, date, time, timedelta, Decimal, UUID]
+_SCALARS: Final = [(inspect.type_info(kind), kind) for kind in map(real_class, _KEPT)]
 _COLLECTIONS: Final[dict[type, type]] = {
     inspect.ListType: list,
     inspect.SetType: set,

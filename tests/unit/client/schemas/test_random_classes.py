@@ -31,6 +31,16 @@ def seeded(test):
     return few(given(seed=st.integers(0, 2**64))(test))
 
 
+def with_keys_of(arrived, sent):
+    """What Avro may do to a TypedDict: drop undeclared keys, and fill in None."""
+    if type(sent) is type(arrived) is list:
+        return [with_keys_of(*pair) for pair in zip(arrived, sent, strict=True)]
+    if not type(sent) is type(arrived) is dict:
+        return sent
+    kept = [name for name in sent if name in arrived or name in ("f0", "f1", "f2", "note")]
+    return dict.fromkeys(arrived) | {name: with_keys_of(arrived.get(name), sent[name]) for name in kept}
+
+
 def arrives_or_is_refused(schema, drawn):
     try:
         written = WithReferences(schema())
@@ -46,7 +56,8 @@ def arrives_or_is_refused(schema, drawn):
         except ValueError:
             pass
         else:
-            assert reader.decode(data) == value
+            arrived, is_open = reader.decode(data), written.schema.type == "AVRO" and issubclass(drawn.hint, dict)
+            assert arrived == (with_keys_of(arrived, value) if is_open else value)
         assert repr(value) == before
 
 

@@ -188,6 +188,17 @@ def test_the_precision_also_holds_where_the_bytes_are_read_back():
     assert again("AVRO", kind({"at": at.replace(microsecond=7), "load": 1 + 1e-12}), schema).it == {"at": at, "load": 1}
 
 
+def test_a_typed_dict_of_another_version_can_be_sent_on():
+    class Sale(TypedDict):
+        item: str
+        note: str | None
+
+    theirs = WithReferences(record_of(item="string", added="long"))
+    read = format_of(theirs, Sale).decode(format_of(theirs).encode({"item": "tea", "added": 1}))
+    assert again("AVRO", holder(Sale)(read)).it == {"item": "tea", "note": None}
+    assert again("AVRO", holder(Sale | dict[str, str])({"item": "a", "b": "c"})).it == {"item": "a", "b": "c"}
+
+
 def test_a_generic_model_has_a_valid_name():
     assert json.loads(schema_of("AVRO", Page[Literal["a.b"]]).text)["name"].isidentifier()
 
