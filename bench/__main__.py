@@ -24,6 +24,7 @@ from bench.run import Run, Scenario
 from bench.scenarios import coordinators, lifecycle, scale
 from bench.scenarios.connect import CONNECT_TABLE
 from bench.scenarios.console import console
+from bench.scenarios.handlers import handlers
 from bench.scenarios.moves import ReassignRun
 from bench.scenarios.permissions import permissions
 from bench.scenarios.pipeline import pipeline
@@ -51,6 +52,7 @@ def scenarios(seconds: float = 0.0, gigabytes: float = 0.0) -> dict[str, Scenari
         "more-brokers": scale.more_brokers,
         "memory": scale.MemoryRun(seconds),
         "groups": coordinators.groups,
+        "handlers": handlers,
         "transactions": coordinators.transactions,
         "reassign": ReassignRun(gigabytes),
         "permissions": permissions,

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from barnabas.client.errors import LogTruncated as LogTruncated
     from barnabas.client.errors import NoBrokersAvailable as NoBrokersAvailable
     from barnabas.client.errors import NoRegistryAvailable as NoRegistryAvailable
+    from barnabas.client.errors import RecordsDropped as RecordsDropped
     from barnabas.client.errors import SchemaRegistryError as SchemaRegistryError
     from barnabas.client.errors import SerializationError as SerializationError
     from barnabas.client.errors import TimedOut as TimedOut
@@ -102,6 +103,7 @@ _HOMES: Final = {
     "ProducerFenced": "producer.transactions",
     "ProducerStatistics": "statistics",
     "RecordMetadata": "producer.receipts",
+    "RecordsDropped": "errors",
     "SchemaRegistryError": "errors",
     "SerializationError": "errors",
     "Statistics": "statistics",

@@ -44,10 +44,21 @@ class Background:
         assert self._nursery is not None
         self._tasks.cancel()
         self._nursery.cancel_scope.cancel()
+        # A nursery would raise a copy of the user's exception group, so it never sees one.
+        own = [error] if isinstance(error, BaseExceptionGroup) and error.subgroup(trio.Cancelled) is None else []
         try:
-            return await self._manager.__aexit__(kind, error, tb)
-        except BaseExceptionGroup as group:
-            errors = [e for e in _leaves(group, error) if not isinstance(e, trio.Cancelled)] or list(group.exceptions)
+            ended = await (
+                self._manager.__aexit__(None, None, None) if own else self._manager.__aexit__(kind, error, tb)
+            )
+            return ended and not own
+        except BaseException as raised:
+            if not isinstance(raised, BaseExceptionGroup) and not own:
+                raise
+            group = raised if isinstance(raised, BaseExceptionGroup) else BaseExceptionGroup("", [raised])
+            failures = [each for each in _leaves(group, error) if not isinstance(each, trio.Cancelled)]
+            errors = [*own, *failures] or list(group.exceptions)
+            if own and failures:
+                raise BaseExceptionGroup("the block and the client's tasks have failed", errors) from None
             if len(errors) > 1:
                 raise
         if errors[0] is error:

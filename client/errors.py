@@ -106,6 +106,23 @@ class ClientClosed(ClientError):
     """The client is not open. Requests that were unanswered when it closed may or may not have been carried out."""
 
 
+class RecordsDropped(ClientError):
+    """A producer has closed with `count` unacknowledged records, and the program has not kept all their receipts."""
+
+    _TEXT = "the producer closed with unacknowledged records"
+
+    def __init__(self, count: int, why: object) -> None:
+        self.count = count
+        super().__init__(f"{self._TEXT} ({count}): {why}")
+
+    @classmethod
+    def is_reported_by(cls, error: BaseException) -> bool:
+        """Whether it is this error, contains it, or has its text as a note."""
+        if isinstance(error, BaseExceptionGroup) and any(map(cls.is_reported_by, error.exceptions)):
+            return True
+        return isinstance(error, cls) or any(note.startswith(cls._TEXT) for note in getattr(error, "__notes__", ()))
+
+
 class ConfigurationError(ClientError):
     """An argument or setting is invalid. The message says which one, and what would work."""
 

@@ -109,6 +109,7 @@ class Position:
         "replica",
         "replica_until",
         "reset",
+        "reset_to",
         "retry_at",
         "start",
         "topic",
@@ -160,6 +161,8 @@ class Position:
         """The last leader epoch whose leader was asked, and has the records that were read (KIP-320)."""
         self.reset = False
         """Whether to look up the start or end of the log, and resume from there."""
+        self.reset_to: Literal["earliest", "latest"] | None = None
+        """Which of them, if the user has chosen it with `seek`."""
 
     def is_replaced_by(self, topic_id: bytes) -> bool:
         """Whether the offsets belong to a deleted topic, whose name this one has now."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import sys
 import threading
 from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Mapping
 from functools import partial, wraps
@@ -19,8 +20,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NoReturn, Self
 
 import trio
 
-from barnabas.client.aio.readers import Task, have_finished, with_callers
-from barnabas.client.errors import ClientClosed, ConfigurationError
+from barnabas.client.aio.tasks import AsyncioTask
+from barnabas.client.callers.caller import Caller, acting_for, this_caller
+from barnabas.client.errors import ClientClosed, ConfigurationError, RecordsDropped
 from barnabas.client.guest.calls import Call, call
 from barnabas.client.guest.waiting import Latch, in_trio
 
@@ -40,6 +42,7 @@ class _Block:
         self.loop: Final = asyncio.get_running_loop()
         self.pid: Final = os.getpid()
         self.thread: Final = threading.get_ident()
+        self.handled_at_open: Final = sys.exception()
         self._enter: Final = enter
         self._leave: Final = leave
         self._call: Final = Call(self._hold)
@@ -103,9 +106,25 @@ class _Block:
         await self._end(error)
 
     async def _end(self, error: BaseException | None) -> None:
-        await self._call.finish()
+        try:
+            await self._call.finish()
+        except asyncio.CancelledError:
+            if not isinstance(self._call.error, RecordsDropped):
+                raise
         if self._call.error is not None and self._call.error is not error:
             raise self._call.error
+
+
+class Startable:
+    """For programs in which an `async with` block does not fit."""
+
+    async def start(self: Any) -> None:
+        """Open the client. Call `stop` at the end, from any task of the same event loop."""
+        await self.__aenter__()
+
+    async def stop(self: Any) -> None:
+        """Do what the end of the `async with` block does. After an error, a consumer's record is unfinished."""
+        await self.__aexit__(None, None, None)
 
 
 class AsyncioClient:
@@ -116,10 +135,7 @@ class AsyncioClient:
     method that undoes the call. It runs in trio, and gets the result or the error.
     """
     _block: _Block | None = None
-    _reader: Task | None = None
-    """The task that last asked for records."""
-    _readers: list[Task]
-    """That task, and those for which it has asked."""
+    _last_caller: AsyncioTask | None = None
 
     def __init_subclass__(cls, in_callers_task: Collection[str] = (), **others: Any) -> None:
         super().__init_subclass__(**others)
@@ -127,10 +143,10 @@ class AsyncioClient:
             return
         for name in dir(cls):
             method = getattr_static(cls, name)
-            is_own = name in vars(cls) or name in vars(AsyncioClient)
+            is_own = name in vars(cls) or name in vars(AsyncioClient) or name in vars(Startable)
             if iscoroutinefunction(method) and not is_own and name not in in_callers_task:
                 setattr(cls, name, _crossing(method, cls._take_back.get(name)))
-            elif name in _STEERING:
+            elif name in _STEERING and not is_own:
                 setattr(cls, name, _in_loops_thread(method))
 
     async def __aenter__(self) -> Self:
@@ -154,29 +170,38 @@ class AsyncioClient:
         if (block := self._block) is None:
             return
         self._check_loop(block)
-        if error is None and self._reader is not None and not have_finished(self._readers):
-            error = ClientClosed("the task that reads records has not finished its last one")
+        handled = None if sys.exception() is block.handled_at_open else sys.exception()
+        self._before_closing(error or handled)
+        if error is None and not isinstance(handled, Exception):
+            error = handled  # the program is stopping
         try:
             await block.close(error)
         finally:
-            self._block = self._reader = None
+            self._block = self._last_caller = None
+
+    def _before_closing(self, error: BaseException | None) -> None:
+        """Runs in the task that closes the client."""
 
     async def _call(self, ask: Callable[[], Awaitable[Any]], take_back: Method | None = None) -> Any:
         """Await a function of trio from asyncio."""
         if (block := self._block) is not None:
             self._check_loop(block)
-            if take_back is not None and hasattr(self, "__anext__"):
-                self._note_reader()
         try:
-            return await call(ask, None if take_back is None else partial(take_back, self))
+            return await call(
+                partial(acting_for, self._caller(), ask), None if take_back is None else partial(take_back, self)
+            )
         except ClientClosed as closed:
             if block is not None and block.failure is not None:
                 raise closed from block.failure
             raise
 
-    def _note_reader(self) -> None:
-        if (task := asyncio.current_task()) is not None and task is not self._reader:
-            self._reader, self._readers = task, with_callers(task)
+    def _caller(self) -> Caller:
+        loop = asyncio._get_running_loop()
+        if loop is None or (task := asyncio.current_task(loop)) is None:
+            return this_caller()
+        if self._last_caller is None or self._last_caller.task is not task:
+            self._last_caller = AsyncioTask(task)
+        return self._last_caller
 
     @staticmethod
     def _check_loop(block: _Block) -> None:

@@ -3,38 +3,41 @@
 from __future__ import annotations
 
 import asyncio
-from asyncio import current_task
-from functools import partial
-from time import monotonic
-from typing import Any, ClassVar, Final, Self, cast
+from collections.abc import Awaitable
+from typing import ClassVar, Final, Self
 
 from barnabas.client.admin.admin import Admin as TrioAdmin
-from barnabas.client.aio.asyncio_client import AsyncioClient
+from barnabas.client.aio.asyncio_client import AsyncioClient, Startable
+from barnabas.client.callers.frames import Loop
 from barnabas.client.cluster import Cluster as TrioCluster
 from barnabas.client.consumer.consumer import Consumer as TrioConsumer
-from barnabas.client.deserializer import UndecodableRecord
-from barnabas.client.errors import ClientError, ConfigurationError
+from barnabas.client.consumer.hands import Hand
+from barnabas.client.consumer.parts import YIELD_AFTER
 from barnabas.client.groups.membership import GroupMembership as TrioMembership
 from barnabas.client.groups.membership_types import GroupAssignment
 from barnabas.client.guest.waiting import Latch, in_trio
-from barnabas.client.positions import ConsumerRecord, K, V
+from barnabas.client.positions import K, V
 from barnabas.client.producer import producer
 
 _SENDING: Final = ("send", "send_soon", "send_columns", "send_columns_soon", "_send_plain")
+_READING: Final = (
+    *("__anext__", "next_batch", "read", "next_columns", "read_columns", "handle"),
+    *("_take", "_next_record", "_next_list", "_columns_within", "_handle_one"),
+)
 
 _LONGEST_TURN: Final = 0.001
 """Seconds after which a task that reads lets the other tasks run, at the end of its batch."""
 
 
-class Cluster(AsyncioClient, TrioCluster):
+class Cluster(AsyncioClient, Startable, TrioCluster):
     """Connections that several asyncio clients share. Takes the arguments of `barnabas.client.Cluster`."""
 
 
-class Admin(AsyncioClient, TrioAdmin):
+class Admin(AsyncioClient, Startable, TrioAdmin):
     """`barnabas.client.Admin` for asyncio."""
 
 
-class Producer(AsyncioClient, producer.Producer[producer.K, producer.V], in_callers_task=_SENDING):
+class Producer(AsyncioClient, Startable, producer.Producer[producer.K, producer.V], in_callers_task=_SENDING):
     """`barnabas.client.Producer` for asyncio."""
 
     _new_event = Latch
@@ -66,67 +69,25 @@ class Producer(AsyncioClient, producer.Producer[producer.K, producer.V], in_call
     _take_back: ClassVar = {"begin_transaction": _abort_unheard}
 
 
-class Consumer(AsyncioClient, TrioConsumer[K, V], in_callers_task=("handle", "_handle_one")):
+class Consumer(AsyncioClient, Startable, TrioConsumer[K, V], in_callers_task=_READING):
     """`barnabas.client.Consumer` for asyncio."""
 
-    _yield_at = 0.0
+    _yields_early_by = YIELD_AFTER - _LONGEST_TURN
+    _task = staticmethod(asyncio.current_task)
 
-    async def __anext__(self) -> ConsumerRecord[K, V]:
-        """The next record. Other tasks run only between two batches."""
-        if (block := self._block) is not None and current_task(block.loop) is not self._reader:
-            self._note_reader()
-        while True:
-            record = next(self._reading.batch, None)
-            if record is not None:
-                return record
-            await self._go_to_next_batch()
-
-    async def next_batch(
-        self, max_records: int | None = None, max_wait: float | None = None
-    ) -> list[ConsumerRecord[K, V]] | None:
-        """The next list of `batches`, or None at the end of the iteration."""
-        if in_trio():
-            return await super().next_batch(max_records, max_wait)
-        if max_records is not None or max_wait is not None:
-            ask = partial(super().next_batch, max_records, max_wait)
-            return cast("list[ConsumerRecord[K, V]] | None", await self._call(ask, Consumer._return_unheard))
-        self._note_reader()
-        try:
-            while not (records := await self._reading.take_batch(self._go_to_next_batch)):
-                pass
-        except StopAsyncIteration:
-            return None
-        return records
-
-    async def _go_to_next_batch(self) -> None:
-        """A batch may have only one record, so trio is asked only if the consumer must wait."""
-        if in_trio():
-            await self._reading.next_batch()
-            return
-        if monotonic() >= self._yield_at:
-            await asyncio.sleep(0)
-            self._yield_at = monotonic() + _LONGEST_TURN
+    def _ask(self, loop: Loop | None) -> Hand:
         if self._block is not None:
             self._check_loop(self._block)
-        if not self._reading.is_open or not self._reading.next_batch_at_once():
-            await self._call(self._reading.next_batch, Consumer._return_unheard)
+        return self._reading.ask(self._caller(), loop)
 
-    async def _return_unheard(self, outcome: Any) -> None:
-        """The next call returns the same records, or raises the same error."""
-        if isinstance(outcome, ConfigurationError | TypeError | StopAsyncIteration):
-            return
-        starts = self._reading.unheard()
-        if isinstance(outcome, UndecodableRecord):
-            starts.setdefault((outcome.record.topic, outcome.record.partition), outcome.record.offset)
-        elif isinstance(outcome, ClientError):
-            self._reading.fail_once(outcome)
-        for place in starts.keys() & self.assignment:
-            self._seek(place, starts[place])
+    def _checkpoint(self) -> Awaitable[None]:
+        return super()._checkpoint() if in_trio() else asyncio.sleep(0)
 
-    _take_back: ClassVar = dict.fromkeys(("read", "next_columns", "read_columns"), _return_unheard)
+    def _before_closing(self, error: BaseException | None) -> None:
+        self._stop_reading(asyncio.current_task(), error)
 
 
-class GroupMembership(AsyncioClient, TrioMembership):
+class GroupMembership(AsyncioClient, Startable, TrioMembership):
     """`barnabas.client.GroupMembership` for asyncio."""
 
     async def _return_unheard(self, outcome: object) -> None:

@@ -38,6 +38,12 @@ def _name_or_policy(value: Any, name: str) -> Any:
     return value if isinstance(value, str) else having("attempts", "a DeadLetters or the name of a topic")(value, name)
 
 
+def _offset_or_end(value: Any, name: str) -> Any:
+    if isinstance(value, str) and value not in ("earliest", "latest"):
+        raise wrong(value, name, 'a whole number, "earliest" or "latest"')
+    return value if isinstance(value, str) else nouns.offset(value, name)
+
+
 def _limit(value: Any, name: str) -> Any:
     """A limit that only the client knows, so that it may be infinite."""
     return value if value == math.inf else int64(value, name)
@@ -132,6 +138,8 @@ _BY_TYPE: Final[Mapping[str, Rule]] = {
 
 _BY_NAME: Final[Mapping[str, Rule]] = {
     "offset": nouns.offset,
+    "seek.offset": _offset_or_end,
+    "concurrency": whole(1),
     "kind": nouns.config_kind,
     "kinds": several(nouns.config_kind),
     "describe_configs.names": several(nouns.resource_name),

@@ -16,13 +16,15 @@ import select
 import sys
 import threading
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import AbstractAsyncContextManager, contextmanager, suppress
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, contextmanager, suppress
 from contextvars import copy_context
+from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Generic, NoReturn, Self, TypeVar
 
 import trio
 
+from barnabas.client.callers.caller import acting_for, this_thread
 from barnabas.client.errors import ClientClosed, ConfigurationError
 
 C = TypeVar("C", bound=AbstractAsyncContextManager[Any])
@@ -33,7 +35,7 @@ _CLOSED: Final = "the client was closed meanwhile"
 _THREAD_NAME: Final = "barnabas-client"
 _inherited: Final[list[object]] = []
 """The parents' clients. If they were collected, their tasks would clean up the parents' connections."""
-_reopening: Final[dict[int, threading.Lock]] = {}
+_opening: Final[dict[int, threading.RLock]] = {}
 """A lock for each process, because a child may inherit its parent's lock while that is held."""
 _threads: Final[set[ClientThread[Any]]] = set()
 """Those that run."""
@@ -114,6 +116,10 @@ def _is_cancellation(error: BaseException) -> bool:
     return isinstance(error, trio.Cancelled)
 
 
+def _has_cancellation(error: BaseException) -> bool:
+    return BaseExceptionGroup("", [error]).subgroup(trio.Cancelled) is not None
+
+
 class ClientThread(Generic[C]):
     """A thread whose event loop holds one client open, once."""
 
@@ -153,11 +159,11 @@ class ClientThread(Generic[C]):
         self._ask_to_leave(error)
         with self._without_turn():
             self._thread.join()
-        if self._error is not None and self._error is not error:
+        if self._error is not None and self._error is not self._leaving:
             raise self._error
 
     def _ask_to_leave(self, error: BaseException | None) -> None:
-        self._leaving = error
+        self._leaving = self._leaving or error
         with suppress(ClientClosed):  # it has ended by itself, or it is still opening and will see `_leaving`
             self.soon(self._stop.set)
 
@@ -180,7 +186,7 @@ class ClientThread(Generic[C]):
         """Make an async call of the client, and return the result."""
         if threading.current_thread().name == _THREAD_NAME:
             raise ConfigurationError("an async callback cannot wait for a blocking client: make it a plain function")
-        call = _Call(lambda: ask(self.client))
+        call = _Call(partial(acting_for, this_thread(), lambda: ask(self.client)))
         with self._without_turn():
             try:
                 self.soon(call.start)
@@ -229,7 +235,8 @@ class ClientThread(Generic[C]):
 
     async def _main(self) -> None:
         self.client = self._make()
-        async with self.client:
+        async with AsyncExitStack() as stack:
+            await stack.enter_async_context(self.client)
             async with trio.open_nursery() as nursery:
                 if self._beside is not None:
                     nursery.start_soon(self._beside, self.client)
@@ -238,8 +245,8 @@ class ClientThread(Generic[C]):
                 if self._leaving is None:
                     await self._stop.wait()
                 nursery.cancel_scope.cancel()
-            if self._leaving is not None:
-                raise self._leaving
+            if (error := self._leaving) is not None:  # `raise` would change it: a StopIteration even in its type
+                await stack.pop_all().__aexit__(type(error), error, error.__traceback__)
 
 
 def _check_real_threads() -> None:
@@ -261,19 +268,25 @@ class BlockingClient(Generic[C]):
         self._make: Final = make
         self._why_not_in_child: Final = why_not_in_child
         self._opened: ClientThread[C] | None = None
+        self._handled_at_open: BaseException | None = None
 
     def open(self) -> Self:
         """Open the client without a `with` block, for example for a whole module. Call `close` at the end."""
         return self.__enter__()
 
     def close(self) -> None:
-        """Do what the end of the `with` block does. A client that is not open stays as it is."""
+        """Do what the end of the `with` block does. After an error, a consumer's record is unfinished.
+
+        A client that is not open stays as it is.
+        """
         self._close(None)
 
     def __enter__(self) -> Self:
-        if self._opened is not None and self._opened.pid == os.getpid():
-            raise ConfigurationError("the client is open already")
-        self._start()
+        with _opening.setdefault(os.getpid(), threading.RLock()):
+            if self._opened is not None and self._opened.pid == os.getpid():
+                raise ConfigurationError("the client is open already")
+            self._handled_at_open = sys.exception()
+            self._start()
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None) -> None:
@@ -304,6 +317,10 @@ class BlockingClient(Generic[C]):
     def _before_closing(self, error: BaseException | None) -> None:
         """Called at the end of the block, with its error."""
 
+    def _handled(self) -> BaseException | None:
+        """The exception in whose `finally` or `except` the client is being closed."""
+        return None if sys.exception() is self._handled_at_open else sys.exception()
+
     def _close(self, error: BaseException | None) -> None:
         thread = self._opened
         if thread is None:
@@ -312,6 +329,10 @@ class BlockingClient(Generic[C]):
             _inherited.append(thread)
             self._opened = None
             return
+        if error is None and not isinstance(self._handled(), Exception):
+            error = self._handled()  # the program is stopping
+        if error is not None and _has_cancellation(error):  # it would mean something to the client's own trio
+            error = ClientClosed("the client's block was cancelled")
         try:
             self._before_closing(error)
         except BaseException as late:
@@ -333,7 +354,7 @@ class BlockingClient(Generic[C]):
             return thread
         if self._why_not_in_child is not None:
             raise ClientClosed(f"this client was opened before a fork, and {self._why_not_in_child}: open a new one")
-        with _reopening.setdefault(os.getpid(), threading.Lock()):
+        with _opening.setdefault(os.getpid(), threading.RLock()):
             if self._opened is thread:
                 self._start()
         return self._thread

@@ -12,7 +12,7 @@ import logging
 import os
 import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from multiprocessing import parent_process, util
 from typing import TYPE_CHECKING, Any, Final, Generic, Self, TypeVar, Unpack
@@ -27,7 +27,8 @@ from barnabas.client.blocking.columns import ColumnsReceipt
 from barnabas.client.blocking.consumer import Consumer as Consumer
 from barnabas.client.blocking.methods import looks, waits
 from barnabas.client.blocking.outbox import Outbox, Parcel
-from barnabas.client.errors import ClientClosed, ClientError
+from barnabas.client.callers.signals import flushed_at_sigterm
+from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.groups.member import Generation
 from barnabas.client.offsets import Place
@@ -100,6 +101,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         of_key, of_value = (None if codec is None else nouns.codec(codec, name) for name, codec in codecs)
         self._serializers: Final = serializers(of_key, of_value)
         self._outbox: Outbox
+        self._signals: Final = ExitStack()
         self._last_flush: Finalize[None] | None = None
         self._known: set[tuple[str, int | None]] = set()
         """Partitions that have accepted records in this transaction. Later records for them need no waiting."""
@@ -124,31 +126,50 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
     def _start(self) -> None:
         """A worker of `multiprocessing` skips Python's exit handlers, and runs only that package's own."""
         super()._start()
+        if self._why_not_in_child is None:  # an open transaction is aborted anyway
+            self._signals.enter_context(flushed_at_sigterm(partial(self._thread.call, self._deliver)))
         if parent_process() is not None:
             self._last_flush = util.Finalize(None, self.flush, exitpriority=0)
 
-    def _before_closing(self, error: BaseException | None) -> None:
-        async def empty_outbox(producer: AsyncProducer[Any, Any]) -> None:
-            with trio.move_on_after(producer._patience_after(error)) as patience:
-                await self._outbox.emptied()
-            if patience.cancelled_caught:
-                _log.warning("the producer closed before it had accepted all records")
-            try:
-                self._outbox.check()
-            except (ClientError, TypeError, ValueError) as refusal:  # the block's own error is on its way out
-                _log.warning("the producer refused a record: %s", refusal)
+    async def _deliver(self, producer: AsyncProducer[Any, Any]) -> None:
+        await self._outbox.emptied()
+        await producer.flush()
 
-        if error is None:
-            self._call(_nothing)
-        else:
+    def _before_closing(self, error: BaseException | None) -> None:
+        """The producer waits for its records in a call, which Ctrl-C can end."""
+
+        async def deliver(producer: AsyncProducer[Any, Any]) -> None:
+            closing = producer._closing or producer._begin_closing()
+            self._outbox.close()
+            try:
+                with trio.move_on_after(closing.patience_after(error)):
+                    await self._outbox.emptied()
+                    producer._open = False  # the flush would not wait for the later records of other threads
+                    await producer.flush()
+            finally:
+                closing.not_accepted = self._outbox.waiting
+
+        try:
             with suppress(ClientClosed):
-                self._thread.call(empty_outbox)
+                self._thread.call(deliver)
+        except KeyboardInterrupt as interrupt:
+            if not isinstance(error, KeyboardInterrupt):
+                self._before_closing(interrupt)
+            raise
+        try:
+            self._outbox.check()
+        except (ClientError, TypeError, ValueError) as refusal:
+            if error is None:
+                raise
+            _log.warning("the producer refused a record: %s", refusal)
+            error.add_note(f"the producer refused a record: {refusal}")
 
     def _close(self, error: BaseException | None) -> None:
         atexit.unregister(self.close)
         if self._last_flush is not None:
             self._last_flush.cancel()
-        super()._close(error)
+        with self._signals:
+            super()._close(error)
 
     def _call(self, ask: Callable[[AsyncProducer[Any, Any]], Awaitable[T]]) -> T:
         """Make this call of the client, after everything that was sent before it."""
@@ -274,13 +295,15 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         If the commit raises TimedOut, its outcome is unknown. Call `commit_transaction` until it returns.
         """
         self.begin_transaction()
-        try:
-            yield
-            self._call(_nothing)
-        except BaseException:
-            self.abort_transaction()
-            raise
-        self.commit_transaction()
+        with self._thread.client._transaction_block():
+            try:
+                yield
+                self._call(_nothing)
+            except BaseException:
+                with suppress(ConfigurationError, ClientClosed):  # the block's own error matters more
+                    self.abort_transaction()
+                raise
+            self.commit_transaction()
 
     def begin_transaction(self) -> None:
         """Begin a transaction. `transaction()` begins and ends it for you."""
@@ -289,6 +312,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
 
     def commit_transaction(self) -> None:
         """Commit the transaction. After TimedOut, call it again until it returns."""
+        self._known.clear()
         self._call(lambda producer: producer.commit_transaction())
         self._known.clear()
 

@@ -17,7 +17,7 @@ from typing import Any, Final
 
 import trio
 
-from barnabas.client.errors import ClientClosed
+from barnabas.client.errors import ClientClosed, ClientError
 from barnabas.client.producer.producer import Producer
 from barnabas.client.producer.receipts import Receipt
 from barnabas.protocol.types import Buffer
@@ -71,7 +71,8 @@ class Outbox:
         self._closed = False
         self._arrived = trio.Event()
         self._carried = trio.Event()
-        self._carrying = False
+        self._carrying: list[Parcel] = []
+        self._rounds = 0
         self._refused: Parcel | None = None
 
     # -- the user's threads --------------------------------------------------------------------------------------
@@ -80,6 +81,8 @@ class Outbox:
         """Add a record. If an earlier one was refused, and its receipt has not raised the error, this call raises it
         and does not add the record.
         """
+        if self._closed:
+            raise ClientClosed("the producer is closed")
         if self._refused is not None:
             self.check()
         if self._size + parcel.size > _MOST_BYTES:
@@ -119,24 +122,31 @@ class Outbox:
             while True:
                 await self._arrived.wait()
                 self._arrived = trio.Event()
-                self._is_woken, self._carrying, self._size = False, True, 0
-                parcels = [self._parcels.popleft() for _ in range(len(self._parcels))]
+                self._is_woken, self._size = False, 0
+                self._carrying = [self._parcels.popleft() for _ in range(len(self._parcels))]
                 with self._room:
                     self._room.notify_all()
-                for parcel in parcels:
-                    if producer._spans is None:
-                        await self.take(producer, parcel)
-                    else:
-                        with producer._spans.within(parcel.context):
-                            await self.take(producer, parcel)
-                    if parcel.error is not None:
-                        self._refused = self._refused or parcel
-                self._carrying = False
+                await self._take_all(producer)
+                self._carrying = []
+                self._rounds += 1
                 self._tell()
         finally:
             with self._room:
                 self._closed = True
                 self._room.notify_all()
+
+    async def _take_all(self, producer: Producer[Any, Any]) -> None:
+        for parcel in self._carrying:
+            if producer._spans is None:
+                await self.take(producer, parcel)
+            else:
+                with producer._spans.within(parcel.context):
+                    await self.take(producer, parcel)
+            if parcel.error is not None:
+                self._refused = self._refused or parcel
+                if producer._transactions is not None and producer._transactions.is_open:
+                    # Another thread may get this error, and the sender would then commit the rest.
+                    producer._spoil_transaction(ClientError(f"a record was refused: {parcel.error}"))
 
     async def take(self, producer: Producer[Any, Any], parcel: Parcel) -> None:
         """Pass one record to the producer."""
@@ -155,13 +165,23 @@ class Outbox:
         except Exception as error:  # noqa: BLE001 - raised where the record's receipt is waited for, or by the next call
             parcel.error = error
 
+    def close(self) -> None:
+        """Refuse further records."""
+        self._closed = True
+
+    @property
+    def waiting(self) -> int:
+        """The number of records that the producer has not taken yet."""
+        return len(self._parcels) + sum(each.receipt is None and each.error is None for each in self._carrying)
+
     def _tell(self) -> None:
         self._carried.set()
         self._carried = trio.Event()
 
     async def emptied(self) -> None:
         """Wait until the producer has taken all earlier records."""
-        while self._parcels or self._carrying:
+        last = self._rounds + bool(self._carrying) + bool(self._parcels)  # other threads may never stop adding
+        while self._rounds < last:
             self._wake()  # `put` may have been interrupted before it did
             await self._carried.wait()
 

@@ -6,6 +6,7 @@ import threading
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from contextvars import copy_context
+from copy import copy
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, Self, TypeVar, Unpack
 
@@ -220,7 +221,10 @@ class _Loop:
         self._taking: Final = self._thread.client._taking
 
     def __iter__(self) -> Self:
-        return self
+        """Each loop gets its own, so that it cannot acknowledge the records of another."""
+        loop = copy(self)
+        self._records = []
+        return loop
 
     def __del__(self) -> None:
         if self._records and self._thread.is_here:

@@ -7,7 +7,9 @@ from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final
 
 from barnabas.client.arguments.checked import checked_arguments
+from barnabas.client.callers.frames import End
 from barnabas.client.consumer.parts import ConsumerParts
+from barnabas.client.errors import ConfigurationError
 from barnabas.client.positions import K, OffsetAndMetadata, Place, V
 
 if TYPE_CHECKING:
@@ -25,10 +27,14 @@ class Committing(ConsumerParts[K, V]):
     async def commit(self, offsets: Mapping[Place, int | OffsetAndMetadata] | None = None) -> None:
         """Commit these offsets, by default those of all records that you have read, including the current one.
 
+        That default stops at the first record that another task or thread has not finished.
         Each offset is that of the next record to read. Raises CommitFailed if this consumer has left the group or lost
         the partition; BrokerError; TimedOut.
         """
 
+        covered = [] if offsets is not None else self._reading.hands.vouched_for(self._caller())
+        for hand in covered:
+            hand.batch = None
         if offsets is None:
             chosen = self.with_epochs(self.consumed(with_record_in_hand=True))
         else:
@@ -37,7 +43,10 @@ class Committing(ConsumerParts[K, V]):
                 for place, at in offsets.items()
             }
         await self._group().commit(chosen)
-        self._reading.handed_out.settle()
+        for hand in covered:
+            if hand.loop is None:
+                hand.known_end = End.WELL
+        self._reading.settle()
 
     def with_epochs(self, offsets: Mapping[Place, int]) -> dict[Place, OffsetAndMetadata]:
         """Add leader epochs to offsets up to which this consumer has read.
@@ -57,7 +66,7 @@ class Committing(ConsumerParts[K, V]):
         for place, (offset, epoch) in (self._fetching.starts | known).items():
             if place in self._fetching.assigned:
                 self._seek(place, offset, epoch)
-        self._reading.handed_out.settle()
+        self._reading.settle()
 
     async def committed(self, places: Iterable[Place]) -> dict[Place, OffsetAndMetadata]:
         """The group's committed offsets of these partitions. Partitions without one are left out."""
@@ -67,9 +76,15 @@ class Committing(ConsumerParts[K, V]):
         """The offsets to commit in the transaction that writes the results of the records read since the last commit.
 
         Raises CommitFailed if the consumer lost one of their partitions meanwhile, even if it has the partition again.
-        Then abort the transaction.
+        Then abort the transaction. Raises ConfigurationError while another task or thread works on records.
         """
         self._reading.handed_out.check(f"group {self._group().identity[0]}")
+        hands = self._reading.hands
+        if any(hands.starts(hands.vouched_for(self._caller()))):
+            raise ConfigurationError(
+                "another task, thread or loop has unfinished records, so the transaction would not match its offsets: "
+                "read and commit in one task, or pass the offsets"
+            )
         return self.consumed(with_record_in_hand=True)
 
     def settle(self) -> None:
@@ -77,7 +92,7 @@ class Committing(ConsumerParts[K, V]):
         if self._warns_of_auto_commit:
             self._warns_of_auto_commit = False
             _log.warning("this consumer also commits the records of aborted transactions: set enable_auto_commit=False")
-        self._reading.handed_out.settle()
+        self._reading.settle()
 
     @property
     def group_metadata(self) -> tuple[str, Generation]:
@@ -85,7 +100,7 @@ class Committing(ConsumerParts[K, V]):
         return self._group().identity
 
     def consumed(self, *, with_record_in_hand: bool = True) -> dict[Place, int]:
-        """The offset of the next record to read in each partition. `with_record_in_hand` counts the current record as
-        read, unless it has failed in `handle`.
+        """The offset of the first unfinished record in each partition. `with_record_in_hand` counts the caller's
+        current records as finished.
         """
-        return self._reading.consumed(with_record_in_hand=with_record_in_hand and not self._reading.has_failed)
+        return self._reading.consumed(self._caller() if with_record_in_hand else None)

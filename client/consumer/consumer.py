@@ -7,6 +7,7 @@ This file has its settings, and opens and closes it. Each of its base classes ha
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Iterable
 from contextlib import AsyncExitStack
 from functools import partial
@@ -25,7 +26,7 @@ from barnabas.client.consumer.in_columns import InColumns
 from barnabas.client.consumer.positioning import Positioning
 from barnabas.client.consumer.subscribing import Subscribing, Topics
 from barnabas.client.deserializer import AnyDeserializer, Deserializer
-from barnabas.client.errors import ConfigurationError
+from barnabas.client.errors import ConfigurationError, RecordsDropped
 from barnabas.client.positions import K, V
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.settings import settings_of
@@ -50,7 +51,7 @@ class Consumer(
     InColumns[K, V],
 ):
     """Reads the partitions that its group assigns, or those that you choose with `assign`. Open it with `async with`.
-    Only one task at a time may iterate.
+    Several tasks may read at once. Each gets other records, and no commit passes one that is unfinished.
 
     The consumer fetches up to `max_buffered` bytes ahead. If a partition fails, the iteration first returns the records
     before the failure and then raises a ClientError. You can go on reading the other partitions.
@@ -140,6 +141,8 @@ class Consumer(
             raise ConfigurationError(f"fetch_max_wait={fetch_max_wait:g}; it must be from 0 to below request_timeout")
         self._offset_reset = auto_offset_reset
         self._was_opened = False
+        self._handled_at_open: BaseException | None = None
+        self._commits_at_close = True
         self._find_spans: Final = partial(spans_for, tracing, self.cluster.client_id, group)
         self._warns_of_auto_commit = enable_auto_commit and group is not None
         self._read_committed = isolation_level == "read_committed"
@@ -189,6 +192,19 @@ class Consumer(
         """Fetch seldom while no records come. A broker still answers at once when one does."""
         self._fetch_task.wait_at_rest_ms = int(1000 * min(_WAIT_AT_REST, self.cluster.request_timeout / 4))
 
+    def _release_records(self) -> None:
+        """For a service that commits offsets of its own: a rebalance need not wait for the records that it has read."""
+        self._reading.hands.keep_only(())
+
+    def _stop_reading(self, closer: object, error: BaseException | None) -> None:
+        """The first step of closing. `closer` is the caller's key, and `error` may also be one that it is handling."""
+        if self._reading.is_open:
+            if error is None or error is self._handled_at_open:
+                self._reading.hands.close(closer)
+            else:
+                self._commits_at_close = not RecordsDropped.is_reported_by(error)
+            self._reading.close()
+
     def _make_membership(self, **settings: Any) -> Membership:
         from barnabas.client.consumer.group_membership import (  # noqa: PLC0415 - saves 20 ms at start
             GroupConfig,
@@ -204,7 +220,7 @@ class Consumer(
         if self._was_opened and self._membership is not None:
             raise ConfigurationError("a consumer with a group can be opened only once: create a new one")
         self._spans = self._find_spans()
-        self._was_opened = True
+        self._was_opened, self._handled_at_open = True, sys.exception()
         if self._owned:
             await self._stack.enter_async_context(self.cluster)
         nursery = await self._stack.enter_async_context(Background())
@@ -217,10 +233,10 @@ class Consumer(
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None
     ) -> bool | None:
-        self._reading.close()
+        self._stop_reading(self._caller().key, error or sys.exception())
         try:
             if self._membership is not None:
-                await self._membership.close(with_record_in_hand=kind is None and not self._reading.is_handling)
+                await self._membership.close(commits=self._commits_at_close)
         finally:
             self._fetch_task.end_sessions()
             ended = await self._stack.__aexit__(kind, error, tb)

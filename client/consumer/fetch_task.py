@@ -238,8 +238,11 @@ class FetchTask:
 
     async def _reset(self, positions: list[Position]) -> None:
         reset_to = self._config.reset_to
-        assert reset_to != "none"
-        wanted: dict[Place, OffsetSpec] = {position.place: reset_to for position in positions}
+        wanted: dict[Place, OffsetSpec] = {}
+        for position in positions:
+            point = position.reset_to or reset_to
+            assert point != "none"
+            wanted[position.place] = point
         found = await ask_for_offsets(
             self._cluster, wanted, read_committed=self._config.read_committed, patience=_OFFSETS_PATIENCE
         )

@@ -116,7 +116,7 @@ class Fetching:
             self.remove({position.place})
             self._positions[position.place] = position
 
-    def seek(self, place: Place, offset: int, epoch: int = -1) -> None:
+    def seek(self, place: Place, offset: int, epoch: int = -1) -> Position:
         """Read an assigned partition from there. Whether it is paused, and where it ends, stays the same. `epoch`: the
         leader epoch of the previous record, if known.
         """
@@ -125,6 +125,7 @@ class Fetching:
         position.paused = known.paused
         position.log_offsets = known.log_offsets
         self.add([position])
+        return position
 
     def refuse(self, place: Place, error: ClientError) -> None:
         """Stop reading this partition for this reason, until the user seeks or it is assigned again."""

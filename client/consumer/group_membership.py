@@ -2,7 +2,7 @@
 
 These rules hold:
 
-- The record that the user is working on is not committed, unless the user commits it.
+- A record that a task is working on is not committed, unless that task commits it.
 - Commits follow one another, so a repeated commit never undoes a later one.
 - A partition is given up between two records: when the user asks for the next one, or after the time that a rebalance
   may take. The records that were read are committed before another member gets the partition.
@@ -21,6 +21,7 @@ from typing import Final, Protocol
 import trio
 
 from barnabas.client.callbacks import result_of
+from barnabas.client.callers.signals import hold_commits
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.counts import GroupCounts
 from barnabas.client.consumer.fetcher import Fetching, Position
@@ -89,7 +90,7 @@ class Reader(Protocol):
         """Return no more records of these partitions, from this moment until they are given up."""
         ...
 
-    def consumed(self, *, with_record_in_hand: bool) -> dict[Place, int]:
+    def consumed(self) -> dict[Place, int]:
         """The offset of the next record of each partition. Everything from there on will be read again."""
         ...
 
@@ -217,15 +218,15 @@ class Membership:
         finally:
             self._stopped.set()
 
-    async def close(self, *, with_record_in_hand: bool) -> None:
+    async def close(self, *, commits: bool) -> None:
         """Commit what was read, give up the partitions, and leave. Takes a limited time, even if nobody answers."""
         self._stop.cancel()
         with trio.CancelScope(shield=True):
             await self._stopped.wait()
             places = frozenset(self._fetching.offsets)
-            if self._config.auto_commit:
+            if self._config.auto_commit and commits:
                 with trio.move_on_after(_CLOSE_SECONDS) as patience:
-                    await self._commit_quietly(self._reader.consumed(with_record_in_hand=with_record_in_hand))
+                    await self._commit_quietly(self._reader.consumed())
                 if patience.cancelled_caught:
                     _log.warning(_NOT_COMMITTED, self._config.group, _CLOSE_SECONDS)
             if self._session is not None:
@@ -245,7 +246,7 @@ class Membership:
                 if progress is None or progress != seen or not is_member:
                     seen, seen_at = progress, now
                 elif now - seen_at >= limit and not self._user_is_away:
-                    self._user_is_away = True
+                    self._user_is_away, seen_at = True, now
                     _log.warning(_AWAY, self._config.group, limit)
                     session.depart()
 
@@ -277,7 +278,8 @@ class Membership:
         await _call(self._config.on_assigned, places)
         self._fetching.withheld.difference_update(places)
         if self._config.offset_reset == "none":
-            for place in sorted(fresh.keys() & places):
+            sought = {position.place for position in self._fetching.positions if position.reset_to}
+            for place in sorted(fresh.keys() & places - sought):
                 if self._fetching.position(*place) == UNKNOWN:  # otherwise the callback has chosen the start
                     self._fetching.refuse(place, _no_start(place))
         self._reader.fetch_more()
@@ -346,7 +348,7 @@ class Membership:
         self.counts.partitions_changed(-1 if lost else self._generation().epoch)
         await self._reader.rest(places, 0.0 if lost else config.max_poll_interval)
         if not lost and config.auto_commit:
-            offsets = self._reader.consumed(with_record_in_hand=False)
+            offsets = self._reader.consumed()
             await self._commit_quietly({place: offsets[place] for place in sorted(places) if place in offsets})
         await _call((config.on_lost or config.on_revoked) if lost else config.on_revoked, places)
         self._fetching.remove(places)
@@ -368,6 +370,7 @@ class Membership:
         """Commit these offsets. Raises the BrokerError of the first refused partition, CommitFailed, or TimedOut."""
         if not offsets:
             return
+        await hold_commits()
         try:
             await self._commit(offsets)
         except ClientError:
@@ -412,7 +415,7 @@ class Membership:
     async def _auto_commit(self) -> None:
         while True:
             await trio.sleep(self._config.auto_commit_interval)
-            await self._commit_quietly(self._reader.consumed(with_record_in_hand=False))
+            await self._commit_quietly(self._reader.consumed())
 
     async def _commit_quietly(self, offsets: Mapping[Place, int]) -> None:
         """An automatic commit. If it fails, records may be read again, and the next commit may succeed.

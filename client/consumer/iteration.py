@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import sys
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, NoReturn, Self
+from typing import TYPE_CHECKING, Final, NoReturn
 
 import trio
 
 from barnabas.client.arguments.checked import checked_arguments
-from barnabas.client.consumer.batch_iterator import Batches
+from barnabas.client.callers.frames import Loop
+from barnabas.client.consumer.loops import Batches, RecordLoop
 from barnabas.client.consumer.parts import ConsumerParts
 from barnabas.client.positions import ConsumerRecord, K, V
 from barnabas.client.settings import check_at_least
@@ -21,8 +24,10 @@ MAX_RECORDS: Final = 500
 class Iteration(ConsumerParts[K, V]):
     """A part of `Consumer`."""
 
-    def __aiter__(self) -> Self:
-        return self
+    _task: Callable[[], object] = staticmethod(trio.lowlevel.current_task)
+
+    def __aiter__(self) -> RecordLoop[K, V]:
+        return RecordLoop(self, Loop.of(sys._getframe(1)))
 
     if not TYPE_CHECKING:
 
@@ -30,14 +35,22 @@ class Iteration(ConsumerParts[K, V]):
             raise TypeError("this Consumer needs `async for` under trio: for plain code, use barnabas.client.blocking")
 
     async def __anext__(self) -> ConsumerRecord[K, V]:
-        """The next record. This is a checkpoint only when a new batch is needed, and not for each small one."""
-        while True:
-            record = next(self._reading.batch, None)
-            if record is not None:
-                return record
-            await self._reading.next_batch()
+        """The next record. Within a batch, this is a checkpoint only every 20 ms."""
+        reading = self._reading
+        hand = reading.hands.by_caller.get(self._task()) if reading.is_open else None
+        if hand is not None and hand.batch is reading.batch and hand.loop is None and reading.now() < reading.yield_at:
+            try:
+                for record in reading.batch:
+                    hand.offset = record.offset
+                    return record
+            except BaseException as error:
+                reading.interrupted(hand, error)
+                raise
+        return await self._next_record(self._ask(None))
 
-    def batches(self, max_records: int | None = None, max_wait: float | None = None) -> Batches[K, V]:
+    def batches(
+        self, max_records: int | None = None, max_wait: float | None = None
+    ) -> Batches[list[ConsumerRecord[K, V]]]:
         """Iterate over lists of records. No list is empty.
 
         Without arguments, each list is one batch of a producer, from one partition. With arguments, a list has at most
@@ -45,33 +58,38 @@ class Iteration(ConsumerParts[K, V]):
 
         You have finished a list when you ask for the next one. Its records are not committed for you before that.
         """
-        return Batches(partial(self.next_batch, max_records, max_wait))
+        return Batches(partial(self._next_list, max_records, max_wait))
 
     async def next_batch(
         self, max_records: int | None = None, max_wait: float | None = None
     ) -> list[ConsumerRecord[K, V]] | None:
         """The next list of `batches`, or None at the end of the iteration."""
+        return await self._next_list(max_records, max_wait, None)
+
+    async def _next_list(
+        self, max_records: int | None, max_wait: float | None, loop: Loop | None
+    ) -> list[ConsumerRecord[K, V]] | None:
         if max_records is not None or max_wait is not None:
             most, wait = max_records if max_records is not None else MAX_RECORDS, max_wait or 0.0
             check_at_least(max_records=(most, 1), max_wait=(wait, 0))
         else:
             most, wait = None, 0.0
-        reading = self._reading
+        reading, hand = self._reading, self._ask(loop)
         try:
-            while not (records := await (reading.take_batch() if most is None else reading.take(most, wait))):
-                pass
+            while most is not None and wait:
+                await self._take(hand, reading.find_batch)
+                await self._step(partial(reading.wait_for_more, most, wait))
+                if records := reading.take_list(most, hand):
+                    return records
+            return await self._take(hand, partial(reading.take_list, most))
         except StopAsyncIteration:
             return None
-        return records
 
     async def read(self, max_records: int = MAX_RECORDS, max_wait: float = 1.0) -> list[ConsumerRecord[K, V]]:
         """Return up to `max_records` records as soon as there are any, like `poll` of other clients. The list is empty
         if no record arrives within `max_wait` seconds, or at the end of the iteration.
         """
         check_at_least(max_records=(max_records, 1), max_wait=(max_wait, 0))
-        until = trio.current_time() + max_wait
-        records: list[ConsumerRecord[K, V]] = []
         with suppress(StopAsyncIteration):
-            while not (records := await self._reading.take(max_records, 0.0, until)) and trio.current_time() < until:
-                pass
-        return records
+            return await self._take(self._ask(None), partial(self._reading.take_list, max_records), max_wait) or []
+        return []

@@ -70,8 +70,10 @@ class Positioning(ConsumerParts[K, V]):
         self._read_by_hand(Position(*place, at.offset, epoch=at.leader_epoch) for place, at in starts.items())
 
     def _read_by_hand(self, positions: Iterable[Position]) -> None:
+        self._check_by_hand("assign")  # another task may have subscribed meanwhile
         self._fetching.assign(positions)
-        self._reading.batch = iter(())
+        self._reading.hands.keep_only(())
+        self._reading.changed()
         self._reading.by_hand = True
         self._fetch_task.wake()
 
@@ -87,7 +89,7 @@ class Positioning(ConsumerParts[K, V]):
     def position(self, topic: str, partition: int) -> int:
         """The offset of the next record from this partition. ConfigurationError if it is not assigned.
 
-        TimedOut if the position is not known yet because the partition has no leader.
+        TimedOut if the position is not known yet because no leader has said where "earliest" or "latest" is.
         """
         offset = self._fetching.position(topic, partition)
         if offset is None:
@@ -96,11 +98,17 @@ class Positioning(ConsumerParts[K, V]):
             raise TimedOut(f"{topic}-{partition}: no leader has said yet where its log begins or ends")
         return offset
 
-    def seek(self, topic: str, partition: int, offset: int) -> None:
-        """Continue reading at this offset. ConfigurationError if the partition is not assigned."""
+    def seek(self, topic: str, partition: int, offset: Start) -> None:
+        """Continue reading at this offset. ConfigurationError if the partition is not assigned.
+
+        "earliest" and "latest" are looked up in the background, as soon as the partition is not paused.
+        """
         if (topic, partition) not in self.assignment:
             raise ConfigurationError(f"{topic}-{partition} is not assigned")
-        self._seek((topic, partition), offset)
+        if isinstance(offset, str):
+            self._seek((topic, partition), UNKNOWN).reset_to = offset
+        else:
+            self._seek((topic, partition), offset)
 
     def pause(self, *places: Place | Iterable[Place]) -> None:
         """Stop returning records of these partitions until `resume`."""
@@ -108,7 +116,7 @@ class Positioning(ConsumerParts[K, V]):
         for place in sorted(chosen - self.assignment):
             _log.warning("%s-%d is not assigned, so it is not paused", *place)
         self._fetching.pause(chosen, paused=True)
-        self._reading.hold_paused()
+        self._reading.changed()
         self._fetch_task.wake()
 
     def resume(self, *places: Place | Iterable[Place]) -> None:

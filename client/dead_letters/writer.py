@@ -8,7 +8,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.dead_letters.headers import Header, without_stack_trace
 from barnabas.client.errors import BrokerError
 from barnabas.client.positions import ConsumerRecord
-from barnabas.client.producer.producer import Producer
+from barnabas.client.producer.producer import SupervisedProducer
 from barnabas.protocol.errors import ErrorCode
 
 _TOO_LARGE: Final = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE)
@@ -20,7 +20,7 @@ async def write_dead_letter(cluster: Cluster, topic: str, record: ConsumerRecord
     Its timestamp is the time of the failure. With the record's own, retention might delete it at once.
     """
     # A record that came in a compressed batch may fit only in one. Idempotence would cost a producer id each time.
-    async with Producer(cluster, compression="gzip", enable_idempotence=False) as producer:
+    async with SupervisedProducer(cluster, compression="gzip", enable_idempotence=False) as producer:
         for each in (headers, without_stack_trace(headers)):
             try:
                 await producer.send(topic, record.value, key=record.key, headers=each)

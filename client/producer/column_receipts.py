@@ -58,9 +58,14 @@ class ColumnsReceipt:
 
     async def _wait(self) -> None:
         """A checkpoint, but only once for batches that have ended."""
-        for run in self._runs:
-            if run is self._runs[0] or not run.ended.is_set():
-                await run.ended.wait()
+        try:
+            for run in self._runs:
+                if run is self._runs[0] or not run.ended.is_set():
+                    await run.ended.wait()
+        except BaseException:
+            for batch, _, indexes, _ in self._runs:
+                batch.given_up += len(indexes)
+            raise
 
     def result(self) -> ColumnsMetadata:
         """Like `wait`, for records that have `ended`."""

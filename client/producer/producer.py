@@ -2,26 +2,26 @@
 
 from __future__ import annotations
 
-import logging
 import time
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import AsyncExitStack
+from functools import partial
 from math import inf
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NoReturn, Self, Unpack
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, Self, Unpack
 
 import trio
 from msgspec.structs import asdict
 
 from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.background import Background
+from barnabas.client.callers.signals import flushed_at_sigterm
 from barnabas.client.cluster import Bootstrap, Cluster
-from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
+from barnabas.client.errors import ClientClosed, ConfigurationError
 from barnabas.client.metadata import TopicView
-from barnabas.client.offsets import Place
 from barnabas.client.partitioner import AnyPartitioner, Partitioner, StickyPartitioner, partition_for_key
-from barnabas.client.positions import OffsetAndMetadata
 from barnabas.client.producer.accumulator import Batcher, BatcherConfig
+from barnabas.client.producer.closing import Closing
 from barnabas.client.producer.column_receipts import ColumnsMetadata, ColumnsReceipt, Run
 from barnabas.client.producer.columns import Given, HeaderColumn, Plain, TimestampColumn
 from barnabas.client.producer.receipts import Event
@@ -30,6 +30,7 @@ from barnabas.client.producer.receipts import RecordMetadata as RecordMetadata
 from barnabas.client.producer.record_arguments import Headers, destination, plain_record, timestamp_ms
 from barnabas.client.producer.sender import Sender
 from barnabas.client.producer.traced import end_with_record, end_with_runs
+from barnabas.client.producer.transacting import Transacting
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.serializer import AnySerializer, LookUpFirst, serializers
 from barnabas.client.settings import check_acks, check_at_least, check_compression, settings_of
@@ -43,9 +44,6 @@ if TYPE_CHECKING:
 
     from typing_extensions import TypeVar
 
-    from barnabas.client.groups.member import Generation
-    from barnabas.client.producer.offset_source import OffsetSource
-    from barnabas.client.producer.transactions import Transactions
     from barnabas.client.spans import Spans
     from barnabas.client.statistics import ProducerStatistics
 
@@ -56,23 +54,24 @@ else:
 
     K, V = TypeVar("K"), TypeVar("V")
 
-_log: Final = logging.getLogger("barnabas.client")
 _NOT_OPEN: Final = "the producer is not open: use it inside its `async with` block"
-_SECONDS_AFTER_ERROR: Final = 5.0
+_YIELD_AFTER: Final = 0.02
+"""Seconds after which a task that sends between pieces of plain work lets the others run."""
 Acks = Literal["all", -1, 0, 1]
 CompressionName = Literal["none", "gzip", "snappy", "lz4", "zstd"]
 
 
 @checked_arguments
-class Producer(TrioClient, Generic[K, V]):
+class Producer(TrioClient, Transacting, Generic[K, V]):
     """Sends records in batches, in order within each partition. By default retries never store a record twice.
 
     Open it with `async with`. The end of the block waits for records that are not yet acknowledged, at most for the
-    delivery timeout. After an exception it waits five seconds, and after Ctrl-C or a cancellation not at all. Receipts,
-    and the logger `barnabas.client`, report the records that failed.
+    delivery timeout. After an exception, Ctrl-C or a cancellation it waits five seconds. Receipts report the records
+    that failed. If records fail at the end and nobody has their receipts, it raises RecordsDropped.
     """
 
     _new_event: Callable[[], Event] = trio.Event
+    _is_supervised = False
 
     @settings_of("Producer")
     def __init__(
@@ -147,14 +146,15 @@ class Producer(TrioClient, Generic[K, V]):
             idempotent,
             transactional_id is not None,
         )
-        self._batcher: Final = Batcher(config, self.cluster.rng.random)
-        self._transactions: Transactions | None = None
+        self._batcher = Batcher(config, self.cluster.rng.random)
+        self._transactions = None
         if transactional_id is not None:
             from barnabas.client.producer.transactions import Transactions  # noqa: PLC0415 - saves 20 ms at start
 
             self._transactions = Transactions(self.cluster, self._batcher, transactional_id, transaction_timeout)
-        self._sender: Final = Sender(self.cluster, self._batcher, self._acks, self._transactions)
-        self._flushes = 0
+        self._sender = Sender(self.cluster, self._batcher, self._acks, self._transactions)
+        self._closing: Closing | None = None
+        self._yield_at = inf
         self._partitioner: Final = Partitioner(partitioner, StickyPartitioner(batch_size, self.cluster.rng.choice))
         self._tracing: Final = tracing
         self._spans: Spans | None = None
@@ -162,10 +162,15 @@ class Producer(TrioClient, Generic[K, V]):
         self._now: Callable[[], float] = trio.current_time
 
     async def __aenter__(self) -> Self:
+        if self._open:
+            raise ConfigurationError("the client is open already")
         self._spans = spans_for(self._tracing, self.cluster.client_id)
         if self._owned:
             await self._stack.enter_async_context(self.cluster)
         nursery = await self._stack.enter_async_context(Background())
+        if self._transactions is None and not self._is_supervised:
+            flush = partial(trio.from_thread.run, self.flush, trio_token=trio.lowlevel.current_trio_token())
+            self._stack.enter_context(flushed_at_sigterm(flush))
         self._stack.push_async_exit(self._close)
         nursery.start_soon(self._sender.run, nursery)
         self._now = trio.lowlevel.current_clock().current_time  # called for each record, so skip trio's lookup
@@ -208,10 +213,11 @@ class Producer(TrioClient, Generic[K, V]):
         """Send one record like `send`, but return a receipt at once instead of waiting for the acknowledgement.
 
         Records of one task keep their order within a partition. The call waits while `buffer_memory` is full. It is a
-        checkpoint only once a batch.
+        checkpoint only once a batch, and every 20 ms.
         """
         if not self._open:
             raise ClientClosed(_NOT_OPEN)
+        begun = self._begun
         if self._sender.woken:
             await self._let_sender_run()  # it has had work since a batch was started
         if topic.__class__ is not str or (partition is not None and partition.__class__ is not int):
@@ -229,6 +235,10 @@ class Producer(TrioClient, Generic[K, V]):
             key_bytes, value_bytes, pairs, size = plain_record(key_bytes, value_bytes, pairs, self._serializers)
         pairs = tuple(pairs)
         now = self._now()
+        if now >= self._yield_at and self._batcher.buffered:
+            await self._let_sender_run()
+            now = self._now()
+            self._yield_at = now + _YIELD_AFTER
         known = self.cluster.known_topic(topic, now)
         if known is None or (partition is not None and partition not in known.partitions):
             known = await self._ask_for(topic, partition)
@@ -245,7 +255,7 @@ class Producer(TrioClient, Generic[K, V]):
         if not self._open:
             raise ClientClosed(_NOT_OPEN)
         if self._transactions is not None:
-            self._transactions.check_open()
+            self._check_may_send(begun)
         stamp = time.time_ns() // 1_000_000 if timestamp is None else timestamp_ms(timestamp)
         sending = None
         if self._spans is not None:
@@ -254,6 +264,7 @@ class Producer(TrioClient, Generic[K, V]):
             size = plain_size(key_bytes, value_bytes, pairs)
         batch, index, new = self._batcher.append(topic, number, stamp, key_bytes, value_bytes, pairs, size, now)
         if new:
+            self._yield_at = now + _YIELD_AFTER
             self._sender.ended[batch] = self._new_event()
             self._sender.wake()
         if sending is not None:
@@ -304,6 +315,7 @@ class Producer(TrioClient, Generic[K, V]):
         return await self._send_plain(topic, given.plain(time.time_ns() // 1_000_000), partition)
 
     async def _send_plain(self, topic: str, records: Plain, partition: int | None) -> ColumnsReceipt:
+        begun = self._begun
         if self._sender.woken:
             await self._let_sender_run()
         if not records.values:
@@ -317,7 +329,7 @@ class Producer(TrioClient, Generic[K, V]):
         if not self._open:
             raise ClientClosed(_NOT_OPEN)
         if self._transactions is not None:
-            self._transactions.check_open()
+            self._check_may_send(begun)
         sending = None if self._spans is None else self._spans.sending(topic, count=len(records.values))
         if sending is not None:
             records = records.with_headers(sending.headers)
@@ -376,143 +388,35 @@ class Producer(TrioClient, Generic[K, V]):
             **asdict(self._batcher.counts),
         )
 
-    async def flush(self) -> None:
-        """Wait until every record that was sent is acknowledged or has failed."""
-        self._flushes += 1
-        self._batcher.flushing = True
-        self._sender.wake()
-        try:
-            for event in list(self._sender.ended.values()):
-                await event.wait()
-        finally:
-            self._flushes -= 1
-            self._batcher.flushing = self._flushes > 0
-
-    @asynccontextmanager
-    async def transaction(self) -> AsyncIterator[None]:
-        """Send the records of the block in one transaction. At its end `read_committed` consumers see all of them. If
-        the block or one of its records fails, they see none.
-
-        Raises TransactionAborted if a record could not be written; ProducerFenced; ClientError.
-        """
-        await self.begin_transaction()
-        try:
-            yield
-        except BaseException:
-            await self.abort_transaction()
-            raise
-        await self.commit_transaction()
-
-    async def begin_transaction(self) -> None:
-        """Begin a transaction. `transaction()` begins and ends it for you."""
-        await self._transactional().begin()
-
-    async def commit_transaction(self) -> None:
-        """Wait until all records are acknowledged, and commit the transaction.
-
-        If the call raises TimedOut or is cancelled, the transaction may or may not be committed. Call it again until it
-        returns. The producer can do nothing else until then. If it is cancelled before all records are acknowledged,
-        the transaction is aborted.
-        """
-        transactions = self._transactional()
-        if not transactions.is_committing:
-            await self._flush_to_commit(transactions)
-        try:
-            await transactions.end(commit=True)
-        except trio.Cancelled:
-            # The coordinator may have received the request. Ask again, because the next transaction needs the epoch
-            # after it.
-            await transactions.end_in_time(commit=True)
-            if transactions.is_open:
-                await self._abort(transactions)
-            raise
-        except ClientError as error:
-            if transactions.is_open:
-                await self._aborted(transactions, error)
-            raise
-
-    async def _flush_to_commit(self, transactions: Transactions) -> None:
-        transactions.check_open()
-        try:
-            await self.flush()
-        except BaseException:
-            await self._abort(transactions)
-            raise
-        if (failure := self._batcher.failure) is not None:
-            await self._aborted(transactions, failure)
-
-    async def _aborted(self, transactions: Transactions, failure: ClientError) -> NoReturn:
-        from barnabas.client.producer.transactions import TransactionAborted  # noqa: PLC0415 - saves 20 ms at start
-
-        await self._abort(transactions)
-        raise TransactionAborted(f"the transaction was aborted: {failure}") from failure
-
-    async def abort_transaction(self) -> None:
-        """Abort the transaction, within a bounded time. Fails only if a commit was begun and had no answer."""
-        transactions = self._transactional()
-        if transactions.is_committing:
-            transactions.check_open()
-        await self._abort(transactions)
-
-    async def _abort(self, transactions: Transactions) -> None:
-        """Fail the batches that are still pending, and abort."""
-        self._sender.fail_all("the transaction was aborted")
-        await transactions.end_in_time(commit=False)
-
-    async def send_offsets(
-        self, consumer: OffsetSource, offsets: Mapping[Place, int | OffsetAndMetadata] | None = None
-    ) -> None:
-        """Commit the consumer's offsets in the open transaction, by default those of all records that it has read.
-
-        The consumer needs `enable_auto_commit=False`. Raises CommitFailed if the consumer has left its group, or lost a
-        partition that it read in this transaction. Let this error leave the `transaction()` block to abort it, and call
-        `consumer.rewind()` to go back to the committed offsets.
-        """
-        chosen: Mapping[Place, int | OffsetAndMetadata]
-        try:
-            chosen = consumer.with_epochs(consumer.consumed_in_transaction()) if offsets is None else offsets
-        except ClientError as error:
-            self._spoil_transaction(error)
-            raise
-        await self.send_offsets_of(*consumer.group_metadata, chosen)
-        consumer.settle()
-
-    async def send_offsets_of(
-        self, group: str, member: Generation, offsets: Mapping[Place, int | OffsetAndMetadata]
-    ) -> None:
-        """Like `send_offsets`, for a consumer that runs elsewhere and gave you its `group_metadata`."""
-
-        chosen = {
-            place: at if isinstance(at, OffsetAndMetadata) else OffsetAndMetadata(at) for place, at in offsets.items()
-        }
-        await self._transactional().commit_offsets(group, chosen, member)
-
-    def _spoil_transaction(self, error: ClientError) -> None:
-        """The open transaction can only be aborted now, even if the user catches the error."""
-        self._batcher.failure = self._batcher.failure or error
-
-    def _transactional(self) -> Transactions:
-        if self._transactions is None:
-            raise ConfigurationError("this producer has no transactions: give it a transactional_id")
-        return self._transactions
-
-    def _patience_after(self, error: BaseException | None) -> float:
-        """Seconds to wait for the remaining records, if the block ends with this error."""
-        if error is None or isinstance(error, SystemExit):
-            return inf
-        return _SECONDS_AFTER_ERROR if isinstance(error, Exception) and self._transactions is None else 0.0
+    def _begin_closing(self) -> Closing:
+        self._closing = Closing(
+            self._batcher,
+            self._sender,
+            is_transactional=self._transactions is not None,
+            is_supervised=self._is_supervised,
+        )
+        return self._closing
 
     async def _close(
         self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None
     ) -> None:
-        before = self._batcher.lost_records
-        self._sender.is_logging_losses = False
+        has_waited = self._closing is not None  # a blocking producer does that in its caller's thread
+        closing = self._closing or self._begin_closing()
+        self._open = False  # the flush would not wait for the later records of other tasks
         try:
-            if patience := self._patience_after(error):
-                with trio.move_on_after(patience):
-                    await self.flush()
+            if not has_waited:
+                await closing.deliver(error, self.flush)
+        except BaseException as late:
+            error = late
+            raise
         finally:
-            self._open = False
-            self._sender.fail_all("the producer was closed before the record was acknowledged")
-            if lost := self._batcher.lost_records - before:
-                _log.warning("the producer closed with unacknowledged records (%d): %s", lost, self._batcher.last_loss)
+            self._closing = None
+            closing.end(error)
+
+
+class SupervisedProducer(Producer[K, V]):
+    """For Barnabas's own services, which account for their records themselves. A cancellation ends it at once, because
+    a task that has lost its place must write no more.
+    """
+
+    _is_supervised = True

@@ -49,6 +49,7 @@ class Batch:
         "created",
         "data",
         "deadline",
+        "given_up",
         "headers",
         "in_flight",
         "keys",
@@ -76,6 +77,8 @@ class Batch:
         self.headers: Final[list[Pairs]] = []
         self.count = 0
         """The number of records."""
+        self.given_up = 0
+        """The records for which the program has stopped waiting. It knows that they may fail."""
         self.created: Final = now
         self.deadline: Final = deadline
         self.closed = False

@@ -55,7 +55,11 @@ class Receipt:
 
     async def wait(self) -> RecordMetadata:
         """Wait until the record is acknowledged. Raises ClientError if it fails."""
-        await self._ended.wait()
+        try:
+            await self._ended.wait()
+        except BaseException:
+            self._batch.given_up += 1
+            raise
         return self.result()
 
     def result(self) -> RecordMetadata:
@@ -87,14 +91,26 @@ class UnnoticedLosses:
 
     def __init__(self) -> None:
         self._warned: Final[set[tuple[str, int]]] = set()
+        self.is_closing = False
+        self._is_unnoticed_at_close = False
+
+    def closed(self) -> bool:
+        """Whether records have failed during the close whose receipts are gone."""
+        found, self._is_unnoticed_at_close, self.is_closing = self._is_unnoticed_at_close, False, False
+        return found
 
     def note(self, batch: Batch, ended: Event) -> None:
         """This batch has ended. `ended` lives as long as one of its receipts."""
         place = (batch.topic, batch.partition)
         if (error := _first_error(batch)) is None:
             self._warned.discard(place)
-        else:
+        elif not self.is_closing:
             _warnings[ended] = finalize(ended, self._warn, place, str(error))
+        elif batch.given_up < batch.count:
+            _warnings[ended] = finalize(ended, self._note_at_close)
+
+    def _note_at_close(self) -> None:
+        self._is_unnoticed_at_close |= self.is_closing
 
     def _warn(self, place: tuple[str, int], why: str) -> None:
         if place not in self._warned:

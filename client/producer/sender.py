@@ -38,9 +38,7 @@ class Sender:
         self._transactions: Final = transactions
         self.woken = False
         """Whether it has been woken and has not run since."""
-        self.is_logging_losses = transactions is None
-        """Not needed while something else reports them: a transaction's commit, or the producer's close."""
-        self._losses: Final = UnnoticedLosses()
+        self.losses: Final = UnnoticedLosses()
         self._work = trio.Event()
         self._asking_for_id = False
         self._enrolling = False
@@ -89,8 +87,8 @@ class Sender:
                 ended.set()
                 for watcher in self.watchers.pop(batch.whole, ()):
                     watcher()
-                if self.is_logging_losses:
-                    self._losses.note(batch.whole, ended)
+                if self._transactions is None:  # otherwise the commit reports them
+                    self.losses.note(batch.whole, ended)
             self.room.set()
         if self.room.is_set():
             self.room = trio.Event()

@@ -125,11 +125,9 @@ class Transactions:
             raise ConfigurationError("no transaction is open: send inside `async with producer.transaction()`")
 
     async def begin(self) -> None:
-        """Begin a transaction. ConfigurationError if one is open. Raises ProducerFenced and ClientError."""
+        """Begin a transaction, while none is open. Raises ProducerFenced and ClientError."""
         if self._error is not None:
             raise self._error.again()
-        if self.state is TransactionState.OPEN:
-            raise ConfigurationError("a transaction is open already; a producer has one at a time")
         if self.state is TransactionState.COMMITTING:
             raise ConfigurationError(_COMMIT_AGAIN)
         if self.state is TransactionState.NEW:
@@ -216,6 +214,7 @@ class Transactions:
         try:
             if not self._second:
                 await self._add_group(group)
+                self.check_open()  # another task may have aborted
             await self._send_offsets(group, offsets, member)
         except BaseException as error:
             text = "the offsets may not be part of the transaction: their commit was cancelled"

@@ -10,9 +10,10 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
+from copy import copy
 from functools import partial
 from math import inf
-from typing import Any, Final, Generic, Self
+from typing import Any, Final, Generic
 
 import trio
 
@@ -237,8 +238,11 @@ class RecordLoop(Generic[K, V]):
         self._take: Final = take
         self._record: ShareRecord[K, V] | None = None
 
-    def __aiter__(self) -> Self:
-        return self
+    def __aiter__(self) -> RecordLoop[K, V]:
+        """Each loop gets its own, so that it cannot acknowledge the record of another."""
+        loop = RecordLoop(self._taking, self._take)
+        loop._record, self._record = self._record, None
+        return loop
 
     async def __anext__(self) -> ShareRecord[K, V]:
         """Acknowledge the last record, and return the next."""
@@ -265,8 +269,10 @@ class BatchLoop(Generic[K, V]):
         self._take: Final = partial(take, most, wait)
         self._records: list[ShareRecord[K, V]] = []
 
-    def __aiter__(self) -> Self:
-        return self
+    def __aiter__(self) -> BatchLoop[K, V]:
+        loop = copy(self)
+        self._records = []
+        return loop
 
     async def __anext__(self) -> list[ShareRecord[K, V]]:
         """Acknowledge the last list, and return the next."""

@@ -10,6 +10,7 @@ from typing import Final
 
 import trio
 
+from barnabas.client.callers.signals import hold_commits
 from barnabas.client.cluster import TOPIC_PATIENCE, Cluster
 from barnabas.client.coordinator import COORDINATOR_MOVED, Coordinator, CoordinatorKind
 from barnabas.client.errors import ClientClosed, ClientError, TimedOut, check
@@ -199,6 +200,7 @@ class ShareTasks:
             self._log_at = now + _LOG_INTERVAL
 
     async def _exchange(self, exchange: Exchange) -> None:
+        await hold_commits()
         node, request = exchange.node, exchange.request
         session = self._acquiring.held.sessions[node.id]
         response: ShareFetchResponse | ShareAcknowledgeResponse

@@ -25,7 +25,7 @@ worker.join()
 
 @pytest.mark.parametrize("error", [SystemExit, KeyError])
 def test_records_in_the_outbox_are_sent_although_the_block_fails(barnabas, error, monkeypatch):
-    monkeypatch.setattr("barnabas.client.producer.producer._SECONDS_AFTER_ERROR", 100.0)
+    monkeypatch.setattr("barnabas.client.callers.signals.GRACE", 100.0)
     with suppress(error), Producer(barnabas.bootstrap, batch_size=100, buffer_memory=100) as producer:
         for _ in range(50):
             producer.send_soon("orders", b"v" * 60)

@@ -35,6 +35,8 @@ ALWAYS: Final = 1000
 class Conversation:
     """One seed. A record's value is the number of attempts that fail, or no number."""
 
+    keys = RECORDS
+
     def __init__(self, seed):
         self.rng = random.Random(seed)
         self.release = self.rng.choice(list(EVERY))
@@ -70,7 +72,7 @@ class Conversation:
         async with self._cluster() as cluster, Producer(cluster) as producer:
             for number in range(RECORDS):
                 value = self.rng.choice((b"0", b"0", b"1", b"2", b"%d" % ALWAYS, b"no number"))
-                await producer.send_soon(SOURCE, value, key=b"%d" % number)
+                await producer.send_soon(SOURCE, value, key=b"%d" % (number % self.keys))
         self.brokers.kind = False
 
     async def _trouble(self):
@@ -110,11 +112,14 @@ class Conversation:
     async def _handle_all(self, consumer):
         while True:
             try:
-                await consumer.handle(self._handle, DeadLetters(DEAD, attempts=ATTEMPTS, backoff=0.2))
+                await self._consume(consumer, DeadLetters(DEAD, attempts=ATTEMPTS, backoff=0.2))
             except TimedOut:
                 continue
             except ClientClosed:
                 return
+
+    async def _consume(self, consumer, policy):
+        await consumer.handle(self._handle, policy)
 
     async def _handle(self, record):
         await trio.sleep(self.rng.random() * 0.3)
@@ -156,10 +161,10 @@ class Conversation:
             assert not value.isdigit() or self.failures[which] >= ATTEMPTS, f"{which} was given up early"
 
 
-def run_dead_letter_seed(seed):
+def run_dead_letter_seed(seed, conversation=Conversation):
     """One conversation. AssertionError where a promise is broken."""
     try:
-        scheduler.run(seed, Conversation(seed).run)
+        scheduler.run(seed, conversation(seed).run)
     except BaseExceptionGroup as group:
         if (violations := group.subgroup(AssertionError)) is None:
             raise

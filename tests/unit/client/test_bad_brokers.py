@@ -200,7 +200,7 @@ async def test_a_producer_whose_leader_hangs_closes_in_time_and_says_what_is_los
     async with Cluster(brokers.bootstrap, network=brokers.network) as cluster:
         with trio.CancelScope() as scope, suppress(ZeroDivisionError):
             await send(cluster, scope)
-        assert trio.current_time() - start == pytest.approx({"leaves": 20.0, "fails": 5.0}.get(end, 0.0))
+        assert trio.current_time() - start == pytest.approx(20.0 if end == "leaves" else 5.0)
         with pytest.raises(ClientError):
             await receipts[0].wait()
     [said] = [record.getMessage() for record in caplog.records if record.name == "barnabas.client"]

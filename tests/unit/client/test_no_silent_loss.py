@@ -165,6 +165,7 @@ ARGUMENTS = {
     "NoBrokersAvailable": ([("a:1", "refused")],),
     "SchemaRegistryError": (40401, "no such subject", 404),
     "AcknowledgementFailed": ({("t", 0): [3]}, 1, ClientError("why")),
+    "RecordsDropped": (3, "why"),
     "LogTruncated": ("t", 0, 9, 5),
     "UndecodableRecord": (ConsumerRecord("t", 0, 2, 1000, None, b"bad", []), ValueError("no number")),
 }

@@ -87,7 +87,7 @@ def test_each_client_is_there_in_all_kinds():
 @pytest.mark.parametrize("name", aio.__all__)
 def test_the_asyncio_clients_have_the_same_methods_arguments_and_defaults(name):
     ours, trio = getattr(aio, name), getattr(client, name)
-    assert public(ours).keys() == public(trio).keys()
+    assert public(ours).keys() == public(trio).keys() | (set() if name == "ShareConsumer" else {"start", "stop"})
     assert shape(ours.__init__) == shape(trio.__init__)
     for each, member in public(trio).items():
         assert shape(getattr(ours, each)) == shape(member), each

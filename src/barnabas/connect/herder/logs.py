@@ -21,6 +21,7 @@ from barnabas.client.errors import (
 )
 from barnabas.client.positions import ConsumerRecord
 from barnabas.client.producer import Producer
+from barnabas.client.producer.producer import SupervisedProducer
 from barnabas.connect.clients.topics import create_if_missing
 from barnabas.connect.herder.changes import Changes
 from barnabas.connect.herder.statuses import Pair
@@ -114,7 +115,9 @@ class TopicLog:
         self._next: dict[tuple[str, int], int] = {}
         self._progress: Final = Changes()
         self._catching_up: Final = self._new_consumer()
-        self._producer: Final = Producer[bytes, bytes | None](cluster, delivery_timeout=cluster.request_timeout)
+        self._producer: Final = SupervisedProducer[bytes, bytes | None](
+            cluster, delivery_timeout=cluster.request_timeout
+        )
         self._reading: Final = trio.Lock()
         self._writing: Final = trio.StrictFIFOLock()
         self._in_doubt: Final[dict[int, bool]] = {}
@@ -219,7 +222,7 @@ class TopicLog:
 
     async def _attempt(self, decide: Callable[[], Sequence[Pair]]) -> bool:
         """Returns whether the decision is written, or needs no records."""
-        producer = Producer[bytes, bytes | None](
+        producer = SupervisedProducer[bytes, bytes | None](
             self._cluster, transactional_id=self._transactional_id, transaction_timeout=_TRANSACTION_SECONDS
         )
         try:

@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from barnabas.client.dead_letters.headers import Header, own_headers
 from barnabas.client.errors import ClientError, SchemaRegistryError, SerializationError
-from barnabas.client.producer import Producer
+from barnabas.client.producer.producer import SupervisedProducer
 from barnabas.client.schemas.framing import HEADERS, split
 from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
@@ -252,7 +252,7 @@ async def _send(
     visit: Visit, topic: str, key: bytes | None, value: bytes | None, headers: Sequence[Header], partition: int | None
 ) -> str:
     await TopicReader(visit.admin.cluster, topic, Limits()).partitions()  # a producer would create a deleted topic
-    async with Producer(visit.bootstrap, delivery_timeout=_DELIVERY_SECONDS, **visit.client) as producer:
+    async with SupervisedProducer(visit.bootstrap, delivery_timeout=_DELIVERY_SECONDS, **visit.client) as producer:
         sent = await producer.send(topic, value, key=key, headers=headers, partition=partition)
     return f"Wrote the record at offset {sent.offset} of partition {sent.partition}."
 

@@ -23,7 +23,7 @@ import trio
 
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError
-from barnabas.client.producer import Producer
+from barnabas.client.producer.producer import SupervisedProducer
 from barnabas.metadata.image import MetadataImage
 from barnabas.net.transport import Network
 from barnabas.protocol.api_keys import ApiKey
@@ -230,7 +230,10 @@ class AuditLog:
         topic, outlet = self._topic, self._to_topic
         if topic is None or outlet is None:
             return
-        async with Cluster(address, client_id="audit", network=network) as cluster, Producer(cluster) as producer:
+        async with (
+            Cluster(address, client_id="audit", network=network) as cluster,
+            SupervisedProducer(cluster) as producer,
+        ):
 
             async def send(lines: Sequence[bytes]) -> None:
                 for receipt in [await producer.send_soon(topic, each.rstrip()) for each in lines]:

@@ -20,6 +20,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.positions import ConsumerRecord
 from barnabas.client.producer import Producer
+from barnabas.client.producer.producer import SupervisedProducer
 from barnabas.connect.clients.topics import create_if_missing
 from barnabas.server.logging import get_logger
 from barnabas.sql.engine.settings import EngineSettings, Properties
@@ -111,7 +112,7 @@ class ProcessingLog:
         task_status.started()
         if not self.has_topic:
             return
-        async with Producer[bytes, bytes](self._cluster, tracing=False) as producer:
+        async with SupervisedProducer[bytes, bytes](self._cluster, tracing=False) as producer:
             try:
                 while True:
                     await self._news.wait()

@@ -15,7 +15,7 @@ import trio
 from barnabas.client.background import Background
 from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.errors import ClientError
-from barnabas.client.producer.producer import Producer
+from barnabas.client.producer.producer import Producer, SupervisedProducer
 from barnabas.client.security import SecuritySettings
 from barnabas.streams.assignment.plan import Rules
 from barnabas.streams.assignment.protocol import Offer
@@ -165,7 +165,10 @@ class Instance:
         try:
             with self._scope:
                 await worker.run(self._take_folder)
-                async with self._connect(client_id=self.name) as cluster, Producer(cluster, tracing=False) as producer:
+                async with (
+                    self._connect(client_id=self.name) as cluster,
+                    SupervisedProducer(cluster, tracing=False) as producer,
+                ):
                     await self._run_with(cluster, producer, worker, started)
             self._state = "stopped"
             if self._scope.cancelled_caught and self._scope.deadline < inf:

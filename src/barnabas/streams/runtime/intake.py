@@ -73,6 +73,7 @@ class Intake:
             if not self._has_read:
                 async with self._reading:
                     self.steer(frozenset())
+                    self._consumer._release_records()
                     await self._next(1, 0.0)
 
     async def _next(self, most: int, wait: float) -> RawColumns | None:

@@ -13,7 +13,7 @@ from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.groups.committed import CommitFailed
 from barnabas.client.positions import Place
 from barnabas.client.producer.column_receipts import ColumnsReceipt
-from barnabas.client.producer.producer import Producer
+from barnabas.client.producer.producer import Producer, SupervisedProducer
 from barnabas.client.producer.transactions import TransactionAborted
 from barnabas.protocol.errors import ErrorCode
 from barnabas.streams.runtime.cycle import Commit
@@ -165,7 +165,7 @@ async def open_writer(cluster: Cluster, group: Group, program: Program, waiter: 
     """On entry, any transaction that this instance had open has ended, also one of an earlier process."""
     settings = program.settings
     is_transactional = settings.guarantee == "exactly_once"
-    producer = Producer(
+    producer = SupervisedProducer(
         cluster,
         transactional_id=cluster.client_id if is_transactional else None,
         transaction_timeout=settings.transaction_timeout,

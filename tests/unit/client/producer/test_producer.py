@@ -241,17 +241,12 @@ async def test_closing_waits_for_what_is_under_way(brokers: FakeCluster, nursery
             await producer.send("t", b"b")
 
 
-async def test_ctrl_c_in_the_block_closes_at_once_and_comes_out_as_it_is(
-    brokers: FakeCluster, nursery: trio.Nursery
-) -> None:
+async def test_ctrl_c_in_the_block_delivers_and_comes_out_as_it_is(brokers: FakeCluster, nursery: trio.Nursery) -> None:
     brokers.create("t")
-    failed: list[BaseException] = []
+    offsets: list[int] = []
 
     async def send(producer: Producer) -> None:
-        try:
-            await producer.send("t", b"a")
-        except ClientClosed as error:
-            failed.append(error)
+        offsets.append((await producer.send("t", b"a")).offset)
 
     async def block() -> None:
         async with cluster_of(brokers) as cluster, Producer(cluster, linger=1000.0) as producer:
@@ -262,7 +257,7 @@ async def test_ctrl_c_in_the_block_closes_at_once_and_comes_out_as_it_is(
     with pytest.raises(KeyboardInterrupt):
         await block()
     await trio.testing.wait_all_tasks_blocked()
-    assert len(failed) == 1
+    assert offsets == [0]
 
 
 async def test_cancelling_stops_the_waiting_not_the_record(brokers: FakeCluster, autojump_clock: MockClock) -> None:

@@ -17,7 +17,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.config_kinds import TOPIC
 from barnabas.client.consumer.consumer import Consumer
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.producer.producer import Producer
+from barnabas.client.producer.producer import Producer, SupervisedProducer
 from barnabas.connect.api import FatalError, Offsets, Place
 from barnabas.connect.clients.topics import create_if_missing
 from barnabas.connect.runtime.offsets.table import OffsetStore, OffsetTable
@@ -99,7 +99,10 @@ class TopicStore:
             self._positions.update({place: consumer.position(*place) for place in ends})
 
     async def write(self, connector: str, offsets: Offsets) -> None:
-        async with self._connect("producer") as cluster, Producer(cluster, enable_idempotence=False) as producer:
+        async with (
+            self._connect("producer") as cluster,
+            SupervisedProducer(cluster, enable_idempotence=False) as producer,
+        ):
             await self.send(producer, connector, offsets)
 
     async def send(self, producer: Producer, connector: str, offsets: Offsets) -> None:

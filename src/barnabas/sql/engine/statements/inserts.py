@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from barnabas.client.errors import ClientError
-from barnabas.client.producer import Producer
+from barnabas.client.producer.producer import SupervisedProducer
 from barnabas.client.producer.receipts import Receipt
 from barnabas.protocol.acls import AclOperation
 from barnabas.sql.catalog import Source
@@ -22,7 +22,7 @@ from barnabas.sql.types import BIGINT
 from barnabas.streams.errors import SchemaNotLookedUp
 from barnabas.streams.serdes import Serde
 
-RawProducer = Producer[bytes | None, bytes | None]
+RawProducer = SupervisedProducer[bytes | None, bytes | None]
 
 
 class Target:

@@ -17,9 +17,9 @@ def _drop_the_rest(original: Any, reader: ColumnReader, *arguments: Any) -> Any:
     return part and (part[0], True)
 
 
-def _count_as_done(original: Any, reading: Any, most: int) -> bool:
-    if found := original(reading, most):
-        reading._handed = {position: (cursor, cursor.offset) for position, (cursor, _) in reading._handed.items()}
+def _count_as_done(original: Any, reading: Any, most: int, hand: Any) -> Any:
+    if found := original(reading, most, hand):
+        reading.hands.release(hand)
     return found
 
 

@@ -23,8 +23,9 @@ def _keep_the_record(self, *error):
     self._reading.is_handling = False
 
 
-def _close_as_finished(original, membership, **_):
-    return original(membership, with_record_in_hand=True)
+def _close_as_finished(original, membership, **named):
+    membership._reader.hands.by_caller.clear()
+    return original(membership, **named)
 
 
 def _count_for_the_partition(attempts, place, offset):

@@ -1,0 +1,87 @@
+"""A task of asyncio as the caller of a client.
+
+`wait_for`, `shield`, `gather` and `wait` run a call in a task of its own. Asyncio does not say who waits for that task,
+so this follows its callbacks. If they lead nowhere, the task stands for itself.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Iterator
+from functools import partial
+from typing import Any, Final
+
+from barnabas.client.callers.caller import Caller
+from barnabas.client.callers.frames import End
+from barnabas.client.columns import Columns
+from barnabas.client.errors import ClientError
+from barnabas.client.positions import ConsumerRecord
+
+_log: Final = logging.getLogger("barnabas.client")
+Task = asyncio.Task[Any]
+
+
+class AsyncioTask(Caller):
+    """A task that `wait_for` has started counts as its starter. From Python 3.12 on, they are the same task."""
+
+    __slots__ = ("_is_logged", "_tasks", "task")
+
+    def __init__(self, task: Task) -> None:
+        self.task: Final = task
+        self._tasks: Final = [task]
+        while (starter := _in_wait_for(self._tasks[-1])) is not None:
+            self._tasks.append(starter)
+        self.key = self._tasks[-1]
+        self._is_logged = False
+
+    def end(self) -> End:
+        if not self.task.done():
+            return End.NOT_YET
+        if any(task.done() and self._has_failed(task) for task in self._tasks):
+            return End.FAILED
+        return End.WELL if self._tasks[-1].done() else End.NOT_YET
+
+    def _has_failed(self, task: Task) -> bool:
+        if task.cancelling() or task.cancelled():
+            return True
+        if (error := task.exception()) is None or isinstance(error, StopAsyncIteration):
+            return False
+        if not self._is_logged and not (isinstance(error, ClientError) and task is not self.key):
+            self._is_logged = True  # asyncio will not log the error any more
+            _log.warning("a task that read records has failed", exc_info=error)
+        return True
+
+    def is_in_doubt(self) -> bool:
+        """If a task has returned records, nobody knows who works on them."""
+        task = self._tasks[-1]
+        result = task.result() if self.end() is End.WELL and task.exception() is None else None
+        one = result[-1] if isinstance(result, list) and result else result
+        return bool(task.cancelling()) or isinstance(one, ConsumerRecord | Columns)
+
+    def principals(self) -> list[object]:
+        found: list[object] = [self._tasks[0]]
+        for future in found:
+            found += [each for each in _woken_by(future) if each not in found]
+        return found
+
+
+def _callbacks(future: Any) -> list[tuple[Any, object]]:
+    return getattr(future, "_callbacks", None) or []
+
+
+def _in_wait_for(task: Task) -> Task | None:
+    for wake, _ in _callbacks(task):
+        if isinstance(wake, partial) and getattr(wake.func, "__name__", "") == "_release_waiter":
+            return next((each for each in _woken_by(wake.args[0]) if isinstance(each, asyncio.Task)), None)
+    return None
+
+
+def _woken_by(future: object) -> Iterator[asyncio.Future[Any]]:
+    for wake, _ in _callbacks(future):
+        owner = getattr(wake, "__self__", None)
+        near = [owner, getattr(owner, "_on_completed_fut", None), *getattr(wake, "args", ())]
+        if getattr(wake, "__module__", "") == "asyncio.tasks" and getattr(wake, "__closure__", None):
+            cells = zip(wake.__code__.co_freevars, wake.__closure__, strict=True)
+            near += [cell.cell_contents for name, cell in cells if name in ("outer", "waiter")]
+        yield from (each for each in near if isinstance(each, asyncio.Future))

@@ -1,0 +1,144 @@
+"""How threads take records from a consumer. Each `for` gets an iterator of its own, which notes how the loop ends."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Awaitable, Callable
+from types import FrameType
+from typing import Any, Final, Generic, TypeVar
+
+from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
+from barnabas.client.callers.caller import this_thread
+from barnabas.client.callers.frames import End, Loop
+from barnabas.client.consumer.consumer import Consumer
+from barnabas.client.consumer.hands import Hand
+from barnabas.client.consumer.loops import Watched
+from barnabas.client.deserializer import UndecodableRecord
+from barnabas.client.errors import ClientError
+from barnabas.client.positions import ConsumerRecord
+
+T = TypeVar("T")
+Inner = Consumer[Any, Any]
+Record = ConsumerRecord[Any, Any]
+
+
+def take(thread: ClientThread[Inner], ask: Callable[[Inner], Awaitable[T]]) -> T:
+    """Make a call that reads. If the caller is interrupted too late to cancel it, its records are read again."""
+    taken: list[Hand] = []
+
+    async def call(consumer: Inner) -> T:
+        hands, key = consumer._reading.hands.by_caller, consumer._caller().key
+        before = hands.get(key)
+        try:
+            return await ask(consumer)
+        finally:
+            if (hand := hands.get(key)) is not None and hand is not before:
+                taken.append(hand)
+
+    try:
+        return thread.call(call)
+    except UndecodableRecord:
+        raise
+    except BaseException:
+        for hand in taken:
+            hand.known_end, hand.has_error = End.FAILED, False
+        raise
+
+
+def next_record(thread: ClientThread[Inner], loop: Loop | None) -> tuple[Record, Hand]:
+    """The client's thread finds a batch, and this one runs the deserializers. Raises StopIteration."""
+    reading = thread.client._reading
+
+    async def find(consumer: Inner) -> Hand:
+        hand = consumer._ask(loop)
+        await consumer._take(hand, reading.find_batch)
+        return hand
+
+    while True:
+        try:
+            hand = take(thread, find)
+        except StopAsyncIteration:
+            raise StopIteration from None
+        try:
+            with thread.turn:
+                if (record := reading.take_record(hand)) is not None:
+                    return record, hand
+        except ClientError:
+            raise
+        except BaseException:
+            hand.known_end, hand.batch = End.FAILED, None
+            raise
+
+
+class RecordLoop(Watched):
+    """Iterates over single records. Without `is_one_caller`, only a `for` statement is known to stay in its thread."""
+
+    def __init__(self, consumer: Reading, *, is_one_caller: bool = False) -> None:
+        self._consumer: Final = consumer
+        self._is_one_caller: Final = is_one_caller
+        self._hand: Hand | None = None
+        self._thread: ClientThread[Inner]
+
+    def __iter__(self) -> RecordLoop:
+        return RecordLoop(self._consumer)
+
+    def __next__(self) -> Record:
+        if (hand := self._hand) is not None and (thread := self._thread).is_here:
+            reading = thread.client._reading
+            try:
+                with thread.turn:
+                    if hand.batch is reading.batch:
+                        try:
+                            for record in reading.batch:
+                                hand.offset = record.offset
+                                return record
+                        except BaseException as error:
+                            reading.interrupted(hand, error)
+                            raise
+                        reading.take_record(hand)  # notes the end of the batch
+            except ClientError:
+                raise
+            except BaseException:  # a signal's handler may also raise once the record is taken
+                hand.known_end, hand.batch = End.FAILED, None
+                raise
+        if self._loop is None and not self._is_one_caller:
+            self._loop = Loop.of(sys._getframe(1))
+            if self._loop is None:
+                return self._consumer._next_for(sys._getframe(1))
+        self._thread = self._consumer._thread
+        record, self._hand = next_record(self._thread, self._loop)
+        return record
+
+
+class Batches(Watched, Generic[T]):
+    """Iterates over lists or columns. `make` returns the trio consumer's iterator."""
+
+    def __init__(self, consumer: Reading, make: Callable[[Inner], Any]) -> None:
+        self._consumer: Final = consumer
+        self._make: Final = make
+
+    def __iter__(self) -> Batches[T]:
+        return Batches(self._consumer, self._make)
+
+    def __next__(self) -> T:
+        make = self._make
+        loop = self._loop = self._loop or Loop.of(sys._getframe(1))
+        taken: T | None = take(self._consumer._thread, lambda consumer: make(consumer)._take(loop))
+        if taken is None:
+            raise StopIteration
+        return taken
+
+
+class Reading(BlockingClient[Inner]):
+    """The part of the blocking consumer that its iterators use."""
+
+    _last: tuple[FrameType, RecordLoop] | None = None
+
+    def _next_for(self, frame: FrameType) -> Record:
+        """For a call of `next` in this frame. The same frame means the same caller, which is dear to find."""
+        if (last := self._last) is None or last[0] is not frame:
+            last = self._last = frame, RecordLoop(self, is_one_caller=True)
+            thread = last[1]._thread = self._thread
+            hand = thread.client._reading.hands.by_caller.get(this_thread().key)
+            last[1]._hand = hand if hand is not None and hand.loop is None else None
+        return last[1].__next__()

@@ -1,0 +1,111 @@
+"""The task or thread that makes a call. For asyncio and blocking clients, a task of trio acts for it."""
+
+from __future__ import annotations
+
+import sys
+import threading
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable
+from contextvars import ContextVar
+from types import FrameType
+from typing import Any, Final, TypeVar
+
+import trio
+
+from barnabas.client.callers.frames import End, end_of_function
+
+T = TypeVar("T")
+_POOLS: Final = frozenset({"threading", "concurrent", "multiprocessing", "trio", "anyio", "outcome"})
+_acting: Final[ContextVar[tuple[trio.lowlevel.Task, Caller] | None]] = ContextVar("caller", default=None)
+
+
+class Caller(ABC):
+    """Two callers are the same if they have the same `key`."""
+
+    __slots__ = ("key",)
+    key: object
+
+    @abstractmethod
+    def end(self) -> End:
+        """NOT_YET, WELL or FAILED."""
+
+    def is_in_doubt(self) -> bool:
+        """Whether its records may be unfinished although it has not failed."""
+        return False
+
+    def principals(self) -> list[object]:
+        """The keys of this caller, and of those that do nothing but wait for its end."""
+        return [self.key]
+
+
+class TrioTask(Caller):
+    __slots__ = ("_frame", "_task")
+
+    def __init__(self, task: Any) -> None:
+        self.key = self._task = task
+        self._frame: Final[FrameType] = task.coro.cr_frame
+
+    def end(self) -> End:
+        return End.NOT_YET if self._task.coro.cr_frame is not None else end_of_function(self._frame)
+
+    def principals(self) -> list[object]:
+        found = [self._task]
+        while (nursery := found[-1].parent_nursery) and getattr(nursery, "_parent_waiting_in_aexit", False):
+            found.append(nursery.parent_task)
+        return found
+
+
+class _MainThread(Caller):
+    def __init__(self) -> None:
+        self.key = self
+
+    def end(self) -> End:
+        """Exit handlers also run after an uncaught exception."""
+        return End.FAILED if hasattr(sys, "last_value") and not threading.main_thread().is_alive() else End.NOT_YET
+
+
+class _ThreadJob(Caller):
+    """The function that a thread was given. The thread of a pool lives on after it."""
+
+    def __init__(self) -> None:
+        self._thread: Final = threading.get_ident()
+        outermost_first = reversed(_stack(sys._getframe(1)))  # a cycle with this frame would keep loops alive
+        self.key = self._frame = next(
+            each for each in outermost_first if each.f_globals.get("__name__", "").partition(".")[0] not in _POOLS
+        )
+
+    def end(self) -> End:
+        is_running = self._frame in _stack(sys._current_frames().get(self._thread))
+        return End.NOT_YET if is_running else end_of_function(self._frame)
+
+
+def _stack(frame: FrameType | None) -> list[FrameType]:
+    frames = []
+    while frame is not None:
+        frames.append(frame)
+        frame = frame.f_back
+    return frames
+
+
+_MAIN_THREAD: Final = _MainThread()
+
+
+def this_thread() -> Caller:
+    """The caller of a blocking client."""
+    return _MAIN_THREAD if threading.current_thread() is threading.main_thread() else _ThreadJob()
+
+
+def this_caller() -> Caller:
+    """The caller of a trio client."""
+    try:
+        task = trio.lowlevel.current_task()
+    except RuntimeError:  # a plain method, called outside trio
+        return this_thread()
+    acting = _acting.get()
+    return acting[1] if acting is not None and acting[0] is task else TrioTask(task)
+
+
+def acting_for(caller: Caller, ask: Callable[[], Awaitable[T]]) -> Awaitable[T]:
+    """Make this call for the caller, in a task of trio that does nothing else."""
+    _acting.set((trio.lowlevel.current_task(), caller))
+    return ask()

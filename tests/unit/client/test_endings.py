@@ -1,0 +1,156 @@
+"""What clients commit, deliver and raise when a loop, a task or a block ends."""
+
+import signal
+from contextlib import suppress
+
+import pytest
+import trio
+from trio.testing import wait_all_tasks_blocked
+
+from barnabas.client import ConfigurationError, Consumer, Producer, RecordsDropped
+from barnabas.client.cluster import Cluster
+from barnabas.protocol.records.builder import build_batch
+from tests.support.client.fake_brokers import FakeCluster
+from tests.support.client.fake_group import FakeGroup
+
+PLACE = ("t", 0)
+
+
+@pytest.fixture
+async def brokers(nursery, autojump_clock):
+    brokers = FakeCluster(nursery)
+    brokers.create("t")[0].append(memoryview(build_batch([(1000, None, b"v")] * 6)))
+    FakeGroup(brokers)
+    await brokers.start()
+    return brokers
+
+
+@pytest.fixture
+async def cluster(brokers):
+    async with Cluster(brokers.bootstrap, network=brokers.network) as cluster:
+        yield cluster
+
+
+def member(cluster, **settings):
+    return Consumer(cluster, group="g", topics="t", auto_offset_reset="earliest", **settings)
+
+
+async def committed(cluster):
+    async with Consumer(cluster, group="g") as consumer:
+        return [each.offset for each in (await consumer.committed([PLACE])).values()]
+
+
+@pytest.mark.parametrize("way", [lambda it: it, lambda it: it.batches(1), lambda it: it.columns(1)])
+@pytest.mark.parametrize(("end", "offset"), [("break", 2), ("return", 2), ("error", 0), ("timeout", 0)])
+async def test_only_a_loop_that_is_left_on_purpose_finishes_its_record(cluster, way, end, offset):
+    async def loop(source):
+        with suppress(KeyError), trio.move_on_after(100):
+            async for got in source:
+                if end == "break":
+                    break
+                if end == "return":
+                    return got
+                await trio.sleep(200 if end == "timeout" else 0)
+                raise KeyError
+        return None
+
+    async with member(cluster) as consumer:
+        source = way(consumer)
+        await loop(source)
+        await loop(source)
+    assert await committed(cluster) == [offset]
+
+
+async def test_a_seek_skips_the_record_that_has_failed(cluster):
+    async with member(cluster) as consumer:
+        with suppress(KeyError):
+            async for _ in consumer:
+                raise KeyError
+        consumer.seek(*PLACE, 1)
+        assert (await anext(consumer)).offset == 1
+
+
+async def test_the_record_of_a_stuck_task_comes_again_while_others_read(cluster):
+    async def read():
+        async for record in consumer:
+            seen.append(record.offset)
+
+    seen = []
+    async with member(cluster, max_poll_interval=20) as consumer, trio.open_nursery() as tasks:
+        await anext(consumer)
+        tasks.start_soon(read)
+        await trio.sleep(15)
+        assert (seen, await committed(cluster)) == ([1, 2, 3, 4, 5], [0])
+        with pytest.raises(ConfigurationError, match="unfinished records"):
+            await trio.to_thread.run_sync(consumer.consumed_in_transaction)
+        await trio.sleep(60)
+        assert (seen[5:], await committed(cluster)) == ([0, 1, 2, 3, 4, 5], [6])
+        tasks.cancel_scope.cancel()
+
+
+async def test_a_task_commits_for_the_one_that_waits_for_it(cluster):
+    async with member(cluster, enable_auto_commit=False) as consumer, trio.open_nursery() as tasks:
+        await anext(consumer)
+        tasks.start_soon(consumer.commit)
+    assert await committed(cluster) == [1]
+
+
+async def test_run_raises_a_handlers_error_and_goes_on_at_the_first_unfinished_record(cluster):
+    async def handler(record):
+        await trio.sleep({1: 9, 3: 2}.get(record.offset, 1))
+        if record.offset == 3:
+            raise KeyError
+
+    async with member(cluster) as consumer:
+        with pytest.raises(KeyError):
+            await consumer.run(handler, concurrency=6)
+        assert (await anext(consumer)).offset == 1
+
+
+@pytest.mark.parametrize(("end", "offsets"), [("earliest", [0, 1, 2, 3, 4, 5]), ("latest", [])])
+async def test_seek_finds_the_ends_of_the_log(cluster, end, offsets):
+    settings = {"auto_offset_reset": "none", "on_assigned": lambda _: consumer.seek(*PLACE, end)}
+    async with Consumer(cluster, group="g", topics="t", **settings) as consumer:
+        assert [record.offset for record in await consumer.read(max_wait=30)] == offsets
+        assert consumer.position(*PLACE) == 6
+
+
+@pytest.mark.parametrize("end", ["ordinary", "cancelled", "cancelled while it closes", "error"])
+async def test_dropped_records_are_reported_and_their_input_is_not_committed(brokers, cluster, end):
+    async def copy():
+        with trio.CancelScope() as scope:
+            async with member(cluster, auto_commit_interval=1000) as consumer, Producer(cluster) as producer:
+                await producer.send("t", (await anext(consumer)).value)
+                brokers.topics["t"][0].leader = -1
+                await producer.send_soon("t", b"dropped")
+                scope.relative_deadline = 1 if "cancelled" in end else 1000
+                await trio.sleep(2 if end == "cancelled" else 0)
+                if end == "error":
+                    raise KeyError
+
+    with pytest.raises(KeyError if end == "error" else RecordsDropped, match=r"unacknowledged records \(1\)"):
+        await copy()
+    assert await committed(cluster) == []
+
+
+async def test_a_second_ctrl_c_ends_the_wait_of_a_cancelled_producer(brokers, cluster):
+    async def send():
+        with trio.CancelScope() as scope:
+            async with Producer(cluster) as producer:
+                await producer.send("t", b"first")
+                brokers.hanging.add(1)
+                scope.relative_deadline = 1
+                await producer.send("t", b"second")
+
+    heard = []
+    before = signal.signal(signal.SIGINT, lambda *_: heard.append(trio.current_time()))
+    try:
+        async with trio.open_nursery() as tasks:
+            tasks.start_soon(send)
+            await trio.sleep(2)
+            await wait_all_tasks_blocked()
+            assert tasks.child_tasks
+            signal.raise_signal(signal.SIGINT)
+    finally:
+        signal.signal(signal.SIGINT, before)
+    assert heard == [trio.current_time()]
