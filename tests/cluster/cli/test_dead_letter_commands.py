@@ -116,8 +116,12 @@ def test_a_share_groups_letters_point_to_records(bootstrap, topic):
 
 
 def test_the_guides_example(bootstrap, capsys):
-    [example] = re.findall(r"```python\n(.*?)```", GUIDE.with_name("dead-letters.md").read_text(), re.DOTALL)
+    example, concurrent = re.findall(r"```python\n(.*?)```", GUIDE.with_name("dead-letters.md").read_text(), re.DOTALL)
     for kind in KINDS:
         run_example(example.replace('"payments', f'"payments-{kind}'), bootstrap, kind)
         assert re.findall("booked .*", capsys.readouterr().out) == ["booked 3", "booked 7"]
         assert counts(bootstrap, f"payments-{kind}.dead") == {"KeyError": 1, "json.decoder.JSONDecodeError": 1}
+        start = example[: example.index("async with Consumer")]
+        run_example((start + concurrent).replace('"payments', f'"many-{kind}'), bootstrap, kind)
+        assert capsys.readouterr().out.count("booked") == 2
+        assert counts(bootstrap, f"many-{kind}.dead") == counts(bootstrap, f"payments-{kind}.dead")

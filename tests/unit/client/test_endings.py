@@ -17,7 +17,7 @@ PLACE = ("t", 0)
 
 
 @pytest.fixture
-async def brokers(nursery, autojump_clock):
+async def brokers(nursery):
     brokers = FakeCluster(nursery)
     brokers.create("t")[0].append(memoryview(build_batch([(1000, None, b"v")] * 6)))
     FakeGroup(brokers)
@@ -42,7 +42,7 @@ async def committed(cluster):
 
 @pytest.mark.parametrize("way", [lambda it: it, lambda it: it.batches(1), lambda it: it.columns(1)])
 @pytest.mark.parametrize(("end", "offset"), [("break", 2), ("return", 2), ("error", 0), ("timeout", 0)])
-async def test_only_a_loop_that_is_left_on_purpose_finishes_its_record(cluster, way, end, offset):
+async def test_only_a_loop_that_is_left_on_purpose_finishes_its_record(cluster, way, end, offset, autojump_clock):
     async def loop(source):
         with suppress(KeyError), trio.move_on_after(100):
             async for got in source:
@@ -61,7 +61,7 @@ async def test_only_a_loop_that_is_left_on_purpose_finishes_its_record(cluster, 
     assert await committed(cluster) == [offset]
 
 
-async def test_a_seek_skips_the_record_that_has_failed(cluster):
+async def test_a_seek_skips_the_record_that_has_failed(cluster, autojump_clock):
     async with member(cluster) as consumer:
         with suppress(KeyError):
             async for _ in consumer:
@@ -70,7 +70,7 @@ async def test_a_seek_skips_the_record_that_has_failed(cluster):
         assert (await anext(consumer)).offset == 1
 
 
-async def test_the_record_of_a_stuck_task_comes_again_while_others_read(cluster):
+async def test_the_record_of_a_stuck_task_comes_again_while_others_read(cluster, autojump_clock):
     async def read():
         async for record in consumer:
             seen.append(record.offset)
@@ -88,14 +88,14 @@ async def test_the_record_of_a_stuck_task_comes_again_while_others_read(cluster)
         tasks.cancel_scope.cancel()
 
 
-async def test_a_task_commits_for_the_one_that_waits_for_it(cluster):
+async def test_a_task_commits_for_the_one_that_waits_for_it(cluster, autojump_clock):
     async with member(cluster, enable_auto_commit=False) as consumer, trio.open_nursery() as tasks:
         await anext(consumer)
         tasks.start_soon(consumer.commit)
     assert await committed(cluster) == [1]
 
 
-async def test_run_raises_a_handlers_error_and_goes_on_at_the_first_unfinished_record(cluster):
+async def test_run_raises_a_handlers_error_and_goes_on_at_the_first_unfinished_record(cluster, autojump_clock):
     async def handler(record):
         await trio.sleep({1: 9, 3: 2}.get(record.offset, 1))
         if record.offset == 3:
@@ -108,7 +108,7 @@ async def test_run_raises_a_handlers_error_and_goes_on_at_the_first_unfinished_r
 
 
 @pytest.mark.parametrize(("end", "offsets"), [("earliest", [0, 1, 2, 3, 4, 5]), ("latest", [])])
-async def test_seek_finds_the_ends_of_the_log(cluster, end, offsets):
+async def test_seek_finds_the_ends_of_the_log(cluster, end, offsets, autojump_clock):
     settings = {"auto_offset_reset": "none", "on_assigned": lambda _: consumer.seek(*PLACE, end)}
     async with Consumer(cluster, group="g", topics="t", **settings) as consumer:
         assert [record.offset for record in await consumer.read(max_wait=30)] == offsets
@@ -116,7 +116,7 @@ async def test_seek_finds_the_ends_of_the_log(cluster, end, offsets):
 
 
 @pytest.mark.parametrize("end", ["ordinary", "cancelled", "cancelled while it closes", "error"])
-async def test_dropped_records_are_reported_and_their_input_is_not_committed(brokers, cluster, end):
+async def test_dropped_records_are_reported_and_their_input_is_not_committed(brokers, cluster, end, autojump_clock):
     async def copy():
         with trio.CancelScope() as scope:
             async with member(cluster, auto_commit_interval=1000) as consumer, Producer(cluster) as producer:
@@ -133,7 +133,7 @@ async def test_dropped_records_are_reported_and_their_input_is_not_committed(bro
     assert await committed(cluster) == []
 
 
-async def test_a_second_ctrl_c_ends_the_wait_of_a_cancelled_producer(brokers, cluster):
+async def test_a_second_ctrl_c_ends_the_wait_of_a_cancelled_producer(brokers, cluster, autojump_clock):
     async def send():
         with trio.CancelScope() as scope:
             async with Producer(cluster) as producer:
