@@ -30,10 +30,12 @@ def handlers(contender: Contender, figures: Figures) -> None:
             keys = [b"%d" % (number % KEYS) for number in range(MANY * ROUNDS)]
             producer.send_columns(TOPIC, [bytes(100)] * len(keys), keys=keys)
         for kind in ("trio", "asyncio", "blocking"):
+            cpu = time.process_time()
             one, many = (count * ROUNDS / _seconds(system.bootstrap, kind, count) for count in (1, MANY))
             figures[f"{kind}, 1 at a time, records/s"] = one
             figures[f"{kind}, {MANY} at a time, records/s"] = many
             figures[f"{kind}, {MANY} against 1"] = many / one
+            figures[f"{kind}, client CPU a record, µs"] = (time.process_time() - cpu) * 1e6 / ((1 + MANY) * ROUNDS)
 
 
 def _seconds(bootstrap: str, kind: str, concurrency: int) -> float:

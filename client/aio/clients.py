@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable
+from functools import partial
 from typing import ClassVar, Final, Self
 
 from barnabas.client.admin.admin import Admin as TrioAdmin
@@ -73,7 +74,11 @@ class Consumer(AsyncioClient, Startable, TrioConsumer[K, V], in_callers_task=_RE
     """`barnabas.client.Consumer` for asyncio."""
 
     _yields_early_by = YIELD_AFTER - _LONGEST_TURN
-    _task = staticmethod(asyncio.current_task)
+
+    async def __aenter__(self) -> Self:
+        if self._block is None:
+            self._task = partial(asyncio.current_task, asyncio._get_running_loop())
+        return await super().__aenter__()
 
     def _ask(self, loop: Loop | None) -> Hand:
         if self._block is not None:

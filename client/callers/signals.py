@@ -122,5 +122,5 @@ def cancelled_by_ctrl_c(scope: trio.CancelScope) -> Iterator[None]:
         yield
     finally:
         del handler.scopes[scope]
-        if not handler.scopes and signal.getsignal(signal.SIGINT) is handler:
+        if not handler.scopes and isinstance(signal.getsignal(signal.SIGINT), _Interrupts):
             signal.signal(signal.SIGINT, handler.before)

@@ -14,6 +14,8 @@ from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Literal, Self, Unpack
 
+import trio
+
 from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.background import Background
 from barnabas.client.cluster import Bootstrap, Cluster
@@ -140,6 +142,7 @@ class Consumer(
         if not 0 <= fetch_max_wait < self.cluster.request_timeout:
             raise ConfigurationError(f"fetch_max_wait={fetch_max_wait:g}; it must be from 0 to below request_timeout")
         self._offset_reset = auto_offset_reset
+        self._task = trio.lowlevel.current_task
         self._was_opened = False
         self._handled_at_open: BaseException | None = None
         self._commits_at_close = True

@@ -8,7 +8,7 @@ from typing import Final
 
 import msgspec
 
-from barnabas.client.consumer.record_reader import read_records, with_append_time
+from barnabas.client.consumer.record_reader import read_records
 from barnabas.client.errors import UnreadableRecords
 from barnabas.client.positions import ConsumerRecord, Cursor, Position
 from barnabas.protocol.records.batch import CorruptRecords, RecordBatch
@@ -89,8 +89,7 @@ class FetchedBatches:
                 if self._check_crcs and not batch.verify_crc():
                     raise CorruptRecords("its checksum is wrong")
                 if not skipped and not batch.is_control:
-                    records = read_records(batch, cursor)
-                    yield from map(with_append_time, records) if batch.log_append_time else records
+                    yield from read_records(batch, cursor)
             except CorruptRecords as error:
                 place = f"{position.topic}-{position.partition}"
                 position.error = UnreadableRecords(f"{place}, batch at offset {batch.base_offset}: {error}")

@@ -8,8 +8,6 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, NoReturn
 
-import trio
-
 from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.callers.frames import Loop
 from barnabas.client.consumer.loops import Batches, RecordLoop
@@ -24,7 +22,8 @@ MAX_RECORDS: Final = 500
 class Iteration(ConsumerParts[K, V]):
     """A part of `Consumer`."""
 
-    _task: Callable[[], object] = staticmethod(trio.lowlevel.current_task)
+    _task: Callable[[], object]
+    """Returns the current task, more cheaply than `_caller`."""
 
     def __aiter__(self) -> RecordLoop[K, V]:
         return RecordLoop(self, Loop.of(sys._getframe(1)))
@@ -37,8 +36,9 @@ class Iteration(ConsumerParts[K, V]):
     async def __anext__(self) -> ConsumerRecord[K, V]:
         """The next record. Within a batch, this is a checkpoint only every 20 ms."""
         reading = self._reading
-        hand = reading.hands.by_caller.get(self._task()) if reading.is_open else None
-        if hand is not None and hand.batch is reading.batch and hand.loop is None and reading.now() < reading.yield_at:
+        now, task = reading.now, self._task
+        hand = reading.hands.by_caller.get(task()) if reading.is_open else None
+        if hand is not None and hand.batch is reading.batch and hand.loop is None and now() < reading.yield_at:
             try:
                 for record in reading.batch:
                     hand.offset = record.offset

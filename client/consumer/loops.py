@@ -38,7 +38,8 @@ class RecordLoop(Watched, Generic[K, V]):
 
     async def __anext__(self) -> ConsumerRecord[K, V]:
         reading, hand = self._reading, self._hand
-        if hand is not None and hand.batch is reading.batch and reading.now() < reading.yield_at:
+        now = reading.now
+        if hand is not None and hand.batch is reading.batch and now() < reading.yield_at:
             try:
                 for record in reading.batch:
                     hand.offset = record.offset

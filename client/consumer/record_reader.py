@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Final
 
 from barnabas.client.positions import ConsumerRecord, Cursor
 from barnabas.protocol.records.batch import RecordBatch
@@ -14,7 +15,8 @@ def read_records(batch: RecordBatch, position: Cursor) -> Iterator[ConsumerRecor
     CorruptRecords at the first damaged record, after those before it.
     """
     topic, partition, first = position.topic, position.partition, position.offset
-    end = position.end
+    end, new = position.end, object.__new__
+    timestamp_type: Final = "LogAppendTime" if batch.log_append_time else "CreateTime"
     for columns in batch.columns():
         for offset, timestamp, key, value, headers in zip(*columns):  # noqa: B905 - a keyword doubles the cost
             if offset < first:
@@ -22,10 +24,13 @@ def read_records(batch: RecordBatch, position: Cursor) -> Iterator[ConsumerRecor
             if end is not None and offset >= end:
                 return
             position.offset = first = offset + 1
-            yield ConsumerRecord(topic, partition, offset, timestamp, key, value, headers)
-
-
-def with_append_time(record: ConsumerRecord) -> ConsumerRecord:
-    """Mark a record whose timestamp the broker has set."""
-    record.timestamp_type = "LogAppendTime"
-    return record
+            record = new(ConsumerRecord)  # a call of `__init__` would cost more than all these lines
+            record.topic = topic
+            record.partition = partition
+            record.offset = offset
+            record.timestamp = timestamp
+            record.key = key
+            record.value = value
+            record.headers = headers
+            record.timestamp_type = timestamp_type
+            yield record

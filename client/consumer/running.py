@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager
+from itertools import islice
 from typing import Any, Final
 
 import trio
@@ -11,7 +12,7 @@ import trio
 from barnabas.client.arguments.rules import check_has_ended
 from barnabas.client.callbacks import result_of
 from barnabas.client.consumer.handling import Failures, as_written, only_handler
-from barnabas.client.consumer.parts import ConsumerParts
+from barnabas.client.consumer.parts import YIELD_AFTER, ConsumerParts
 from barnabas.client.consumer.schedule import Job, Schedule
 from barnabas.client.dead_letters.policy import Attempts
 from barnabas.client.deserializer import UndecodableRecord
@@ -19,6 +20,8 @@ from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord, Place
 
 Record = ConsumerRecord[Any, Any]
+_MOST_STARTS: Final = 8
+"""In one turn of the event loop. Handlers that compute get a turn each, so that heartbeats go out between them."""
 
 
 class Running:
@@ -74,6 +77,7 @@ class Running:
     async def _dispatch(self, nursery: trio.Nursery) -> None:
         reading, schedule = self._reading, self._schedule
         failure: ClientError | None = None
+        starts = 1
         while True:
             reading.check_open()
             is_at_end = False
@@ -84,9 +88,12 @@ class Running:
                 is_at_end = True
             except ClientError as error:
                 failure = error  # the records before it come first
-            if (job := schedule.start()) is not None:
-                nursery.start_soon(self._guarded, self._work, job)
-                await trio.lowlevel.checkpoint()  # handlers that never await would otherwise all run in one turn
+            if jobs := list(islice(iter(schedule.start, None), starts)):
+                for job in jobs:
+                    nursery.start_soon(self._guarded, self._work, job)
+                began = reading.now()
+                await trio.lowlevel.checkpoint()
+                starts = min(starts + 1, _MOST_STARTS) if reading.now() - began < YIELD_AFTER else 1
             elif schedule.running or not (is_at_end or failure):
                 await reading.wait(reading.next_change())
             elif failure is not None:

@@ -155,6 +155,7 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
         self._sender = Sender(self.cluster, self._batcher, self._acks, self._transactions)
         self._closing: Closing | None = None
         self._yield_at = inf
+        self._begun = 0
         self._partitioner: Final = Partitioner(partitioner, StickyPartitioner(batch_size, self.cluster.rng.choice))
         self._tracing: Final = tracing
         self._spans: Spans | None = None

@@ -36,7 +36,7 @@ class Transacting:
     _sender: Sender
     _transactions: Transactions | None
     _flushes = 0
-    _begun = 0
+    _begun: int
     """The number of transactions so far."""
     _doing: str | None = None
     _beginner: Caller | None = None

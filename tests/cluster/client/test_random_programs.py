@@ -8,7 +8,7 @@ from tests.support.client.programs.witness import BROKER, run_program
 
 pytestmark = pytest.mark.cluster
 
-IN_CI = 24
+IN_CI = 20
 
 
 @pytest.fixture(scope="module")

@@ -79,7 +79,11 @@ def write(kind, seed):
     fault = rng.choice(("exception", "exception", "cancellation", "Ctrl-C", "rebalance", "nothing"))
     pause = rng.choice(("await sleep(witness.pause())", "await sleep(witness.pause())", "pass"))
     if family == "plain work":
-        fault, pause, tasks = "nothing", "witness.compute(value); continue", [rng.choice((LOOPS[0], CALLS[0], HANDLE))]
+        fault, pause, tasks = (
+            "nothing",
+            "witness.compute(value); continue",
+            [rng.choice((LOOPS[0], CALLS[0], HANDLE, RUN))],
+        )
     else:
         tasks = {"readers": _readers, "transfers": _transfers, "exactly once": _copier, "queue": _workers}[family](rng)
     parts = [block(f"async def task_{number}(consumer, producer)", each) for number, each in enumerate(tasks)]
