@@ -21,6 +21,7 @@ async def _wait_briefly(original, *arguments):
 
 def _keep_the_record(self, *error):
     self._reading.is_handling = False
+    self._reading.hands.by_caller.clear()
 
 
 def _close_as_finished(original, membership, **named):
