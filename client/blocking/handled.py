@@ -86,6 +86,7 @@ def run_in_threads(
 
     @wraps(handler, updated=())  # dead letters name the handler
     async def in_thread(record: Record) -> object:
+        boxed: list[object] = []  # trio refuses a coroutine as a result
         with trio.CancelScope(shield=True) as wait:
             waits.add(wait)
             try:
