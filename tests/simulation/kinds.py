@@ -37,10 +37,11 @@ def _permissions(seed, _trace):
 
 
 def _clients(seed, _trace):
-    from tests.simulation.client import conversation, dead_letters, subscribers, workers
+    from tests.simulation.client import conversation, dead_letters, handlers, subscribers, workers
 
     conversation.run_client_seed(seed)
     dead_letters.run_dead_letter_seed(seed)
+    handlers.run_handlers_seed(seed)
     subscribers.run_subscribers(seed)
     workers.run_workers(seed)
 

@@ -10,8 +10,9 @@ from tests.simulation.client.dead_letters import run_dead_letter_seed
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 
 
-def _close_as_finished(original, membership, **_):
-    return original(membership, with_record_in_hand=True)
+def _close_as_finished(original, membership, **named):
+    membership._reader.hands.by_caller.clear()
+    return original(membership, **named)
 
 
 def _count_for_the_partition(attempts, place, offset):
