@@ -16,7 +16,7 @@ from barnabas.testing.processes import Cluster
 from tests.support.cli.command_harness import run_here
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 
 DOWN, LEADERLESS, MOVING, DISK, CONTROLLER, UNREGISTERED = STATES = (
     "broker down",

@@ -10,7 +10,7 @@ from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.testing.processes import Cluster
 from tests.support.client.suite import PARTITIONS, Member, new_topic, settled, unique
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 
 PROTOCOLS: list[GroupProtocol] = ["classic", "consumer"]
 

@@ -7,7 +7,7 @@ import pytest
 from barnabas.testing.processes import Cluster
 from tests.support.client.crash_suite import check_brokers_are_killed
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 
 
 async def test_each_broker_is_killed(three_by_three: Cluster) -> None:

@@ -15,8 +15,6 @@ CHECKS = checks()
 
 @pytest.mark.turns("kind")
 @pytest.mark.parametrize("name", CHECKS)
-@pytest.mark.parametrize(
-    "kind", ["trio", "asyncio", *(pytest.param(each, marks=pytest.mark.long) for each in ("blocking", "uvloop"))]
-)
+@pytest.mark.parametrize("kind", ["trio", "asyncio", "blocking", "uvloop"])
 def test_client(three_by_three: Cluster, kind: str, name: str) -> None:
     kinds.run(kind, CHECKS[name], three_by_three.bootstrap)

@@ -25,7 +25,7 @@ def bootstrap():
 
 @pytest.mark.turns("kind")
 @pytest.mark.parametrize("name", CHECKS)
-@pytest.mark.parametrize("kind", ["trio", *(pytest.param(each, marks=pytest.mark.long) for each in kinds.KINDS[1:])])
+@pytest.mark.parametrize("kind", kinds.KINDS)
 def test_groups(bootstrap, kind, name):
     kinds.run(kind, CHECKS[name], bootstrap)
 

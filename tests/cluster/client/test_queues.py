@@ -33,7 +33,6 @@ from tests.support.client.queue_suite import CHECKS, LOCK, OVERRIDES, SHORT_LOCK
 pytestmark = pytest.mark.cluster
 
 SETTINGS = dict(each.split("=") for each in OVERRIDES)
-QUICK_IN_ALL_KINDS = ("an_unfinished_body_does_not_acknowledge", "handlers_run_at_the_same_time")
 SETUP, POOL, *EXAMPLES = sorted(
     re.findall(r"```python\n(.*?)```", guide.GUIDE.with_name("queues.md").read_text(), re.DOTALL),
     key=lambda example: "create_topics" not in example,
@@ -57,21 +56,15 @@ def queue_of(running, records, **options):
 
 
 @pytest.mark.turns("kind")
-@pytest.mark.parametrize(
-    ("kind", "name"),
-    [
-        pytest.param(kind, name, marks=[] if kind == "trio" or name in QUICK_IN_ALL_KINDS else [pytest.mark.long])
-        for kind in kinds.KINDS
-        for name in CHECKS
-    ],
-)
+@pytest.mark.parametrize("name", CHECKS)
+@pytest.mark.parametrize("kind", kinds.KINDS)
 def test_share_consumer(one, kind, name):
     kinds.run(kind, CHECKS[name], one.bootstrap)
 
 
 @pytest.mark.turns("kind")
 @pytest.mark.parametrize("example", [POOL, *EXAMPLES], ids=range(len(EXAMPLES) + 1))
-@pytest.mark.parametrize("kind", ["trio", *(pytest.param(each, marks=pytest.mark.long) for each in kinds.KINDS[1:])])
+@pytest.mark.parametrize("kind", kinds.KINDS)
 def test_the_guides_examples_finish_the_queue(one, monkeypatch, kind, example):
     one.reset()
     guide.run_example(SETUP, one.bootstrap, kind, own_groups=False)
@@ -203,7 +196,6 @@ async def test_a_closed_consumer_says_so():
         await ShareConsumer("127.0.0.1:1", group="g", topics="t").read()
 
 
-@pytest.mark.long
 def test_no_record_is_lost_while_leaders_move(three):
     named = queue_of(three, 600, partitions=3)
     seen = []
@@ -229,7 +221,6 @@ def test_no_record_is_lost_while_leaders_move(three):
     assert set(seen) == set(range(600))
 
 
-@pytest.mark.long
 def test_a_record_is_kept_while_the_login_is_renewed():
     with kafka(secure=True, overrides=SETTINGS | {"connections.max.reauth.ms": "1500"}) as running:
         settings = running.access.barnabas

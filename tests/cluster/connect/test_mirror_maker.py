@@ -153,7 +153,6 @@ def test_exactly_once_copies_only_committed_records_across_a_kill(sites, tmp_pat
         assert [name for name in topics(source) if not name.startswith("__")] == ["orders"]
 
 
-@pytest.mark.long
 def test_a_topic_that_is_made_again_between_two_runs_is_copied_from_its_start(sites, tmp_path):
     a, b = sites
     no_prefix = dict.fromkeys(("replication.policy.separator", "source.cluster.alias", "target.cluster.alias"), "")
@@ -175,7 +174,6 @@ def test_a_topic_that_is_made_again_between_two_runs_is_copied_from_its_start(si
             source.delete_topics(["orders"])
 
 
-@pytest.mark.long
 def test_a_deleted_copy_is_filled_again_and_its_groups_skip_nothing(sites, tmp_path):
     a, b = sites
     more = {"a->b.enabled": "true", "emit.heartbeats.enabled": "false", "sync.group.offsets.enabled": "true"}

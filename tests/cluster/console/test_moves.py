@@ -11,7 +11,7 @@ from tests.support.console.running import running_console
 from tests.support.console.scenes import Scenes
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 
 
 @pytest.fixture(scope="module")

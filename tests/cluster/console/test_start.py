@@ -94,7 +94,6 @@ def test_the_fixture_has_a_console(kafka):
         assert "no authorizer" in browser.get("/access").text
 
 
-@pytest.mark.long
 def test_a_secure_dev_has_a_console_with_tls_and_logins(tmp_path):
     port = free_base_port(1, 1, services=["schema-registry", "console"])
     with Dev(tmp_path / "dev", "--secure", "--console", "--schema-registry", base_port=port) as dev:

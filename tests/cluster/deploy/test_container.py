@@ -11,7 +11,6 @@ from tests.support.cli.dev_harness import SECONDS, Lines, eventually
 from tests.support.deploy.container import Container, missing
 
 pytestmark = [
-    pytest.mark.long,
     pytest.mark.cluster,
     pytest.mark.skipif((lacks := missing()) is not None, reason=str(lacks)),
 ]

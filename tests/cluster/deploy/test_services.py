@@ -19,7 +19,6 @@ from tests.support.deploy.container import FILES, ROOT, missing
 from tests.support.deploy.site import HEALTHCHECK, Site
 
 pytestmark = [
-    pytest.mark.long,
     pytest.mark.cluster,
     pytest.mark.skipif((lacks := missing()) is not None, reason=str(lacks)),
     pytest.mark.skipif(shutil.which("ip") is None, reason="needs iproute2"),

@@ -17,7 +17,7 @@ from tests.support.cli.command_harness import run_here
 from tests.support.cli.dev_harness import SECONDS, Dev
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 
 SOURCE = {
     "name": "lines",

@@ -10,7 +10,7 @@ from barnabas.local.discovery import is_running
 from tests.support.security_events import Watched, demo
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 LOG = """\
 2024-03-03T11:59:40Z gate sshd[7]: Invalid user pi from 192.0.2.7 port 4001
 2024-03-03T11:59:41Z gate sshd[7]: Failed password for invalid user pi from 192.0.2.7 port 4001 ssh2

@@ -15,7 +15,7 @@ from barnabas.testing.lag import count_records, partitions_of, unread_starts
 from tests.support.security_events import Alert, Generator, module, running
 from tests.support.waiting import SECONDS, eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 ASSETS = module("inventory").ASSETS
 
 

@@ -138,7 +138,6 @@ def test_a_coordinator_that_stands_still_is_replaced_and_does_no_harm(three_by_t
         all_read_on(groups)
 
 
-@pytest.mark.long
 def test_a_rolling_restart_of_all_nodes_hands_the_groups_over(three_by_three: Cluster) -> None:
     topic = "restarted"
     with at_work(three_by_three, topic) as groups:

@@ -132,7 +132,6 @@ def kill_leader(running: Cluster, topic: str, partition: int) -> None:
 
 
 @pytest.mark.turns("client")
-@pytest.mark.long
 @pytest.mark.parametrize("client", CLIENTS)
 def test_processing_is_exactly_once_whatever_is_killed(three: Cluster, client: str) -> None:
     job = new_job(three, f"killed-{client}", {"min.insync.replicas": "2"})
@@ -164,7 +163,6 @@ def test_processing_is_exactly_once_whatever_is_killed(three: Cluster, client: s
 
 
 @pytest.mark.turns("client")
-@pytest.mark.long
 @pytest.mark.parametrize("client", CLIENTS)
 def test_of_two_instances_one_fences_the_other_in_the_midst_of_its_work(three: Cluster, client: str) -> None:
     """The second one fences the first, unless the machine was so slow that the first one had to begin again."""

@@ -9,7 +9,7 @@ from barnabas.kube.connect.spec import CONNECTOR
 from barnabas.testing import kafka
 from tests.support.kube.entities import HOME, resource, world_of
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 
 
 @pytest.fixture

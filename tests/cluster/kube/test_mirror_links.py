@@ -54,7 +54,6 @@ async def test_a_link_follows_its_resource_and_fails_over_without_its_secret(wor
     assert {"orders", "prices"} <= {each.name for each in await world.admin.list_topics()}
 
 
-@pytest.mark.long
 async def test_a_paused_link_is_promoted(world, old):
     item = await world.put(link(old))
     assert (await world.change(item, state="paused"))["status"]["state"] == "paused"

@@ -6,7 +6,7 @@ from barnabas.testing import kafka
 from tests.support.mirror_links import FAST, Site
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 
 
 def test_each_broker_dies_in_turn_and_then_the_source():

@@ -10,7 +10,7 @@ from tests.support.cli.command_harness import run_here
 from tests.support.mirror_links import FAST, PATIENT, Site
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 
 PASSWORD = "only-for-this-test"
 

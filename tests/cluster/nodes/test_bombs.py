@@ -14,7 +14,7 @@ from tests.support.clusters.wire import Wire, leader_address, produce
 from tests.support.protocol.bombs import bomb
 from tests.support.workloads.producer import create_topic
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")]
+pytestmark = [pytest.mark.cluster, pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")]
 
 
 @pytest.fixture(scope="module")

@@ -114,7 +114,6 @@ def state(admin: Admin) -> list[object]:
 
 
 @pytest.mark.turns("protocol")
-@pytest.mark.long
 @pytest.mark.parametrize("protocol", ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"])
 def test_a_node_goes_on(tmp_path: Path, protocol: str) -> None:
     rng = random.Random(f"{protocol} {COUNT}")

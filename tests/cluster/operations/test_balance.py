@@ -20,7 +20,7 @@ from tests.support.cli.dev_harness import COMMAND, SECONDS
 from tests.support.waiting import eventually
 from tests.support.workloads.producer import Load, check, create_topic, wait_for_isr
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 
 TOPIC = "orders"
 PARTITIONS = 8

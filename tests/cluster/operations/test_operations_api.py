@@ -15,7 +15,7 @@ from barnabas.operations import api as operations
 from barnabas.testing import cluster
 from tests.support.client.guide import run_example
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 
 SECONDS = 120
 

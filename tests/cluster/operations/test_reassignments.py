@@ -96,7 +96,6 @@ def test_a_broker_that_was_down_deletes_the_log_that_it_is_to_have_no_more(three
         eventually(lambda: folders(running, topic) == set(target))
 
 
-@pytest.mark.long
 def test_many_partitions_move_while_all_kinds_of_nodes_die(three_by_three: Cluster) -> None:
     """Nothing is lost, doubled or out of order, whoever is killed."""
     topic, running = "many", three_by_three

@@ -16,7 +16,6 @@ from barnabas.testing.ports import claimed
 from tests.support.deploy.services import COMMANDS, service, url_of
 from tests.support.waiting import SECONDS, eventually
 
-pytestmark = pytest.mark.long
 each_service = pytest.mark.parametrize("role", COMMANDS)
 each_but_the_console = pytest.mark.parametrize("role", [role for role in COMMANDS if role != "console"])
 LOGIN = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="{}" password="{}";'

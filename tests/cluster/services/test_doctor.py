@@ -15,7 +15,6 @@ from tests.support.cli.command_harness import run_here
 from tests.support.deploy.services import COMMANDS, STRICT, feed_a_bad_record, service, url_of
 from tests.support.waiting import SECONDS, eventually
 
-pytestmark = pytest.mark.long
 GRAFANA = Path(__file__).parents[3] / "deploy" / "grafana"
 
 

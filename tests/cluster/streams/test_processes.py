@@ -11,7 +11,6 @@ from barnabas.client.blocking import Admin, Producer
 from tests.support.streams.kills import check_sums_under_kills, children_of
 from tests.support.waiting import SECONDS, eventually
 
-pytestmark = pytest.mark.long
 PROGRAM = """
 from barnabas.streams import App
 

@@ -36,7 +36,6 @@ async def test_followers_delete_what_the_bucket_has_and_the_next_leader_goes_on(
         assert (await tiered.read(0, 7), tiered.head.set_aside) == (list("abcdefg"), ())
 
 
-@pytest.mark.long
 async def test_an_unclean_leader_sets_records_aside_and_the_first_one_takes_them_back(tmp_path):
     async with tiered_cluster(tmp_path, brokers=2) as tiered:
         cluster = tiered.cluster
@@ -97,7 +96,6 @@ async def test_an_open_transaction_holds_uploads_back_and_does_not_outlive_a_los
         await tiered.until_tiered(4)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("has_marker", [True, False])
 async def test_a_follower_keeps_no_transaction_open_whose_marker_its_leader_has_lost(tmp_path, has_marker):
     single = {"transaction_state_log_replication_factor": 1, "transaction_state_log_min_isr": 1}
@@ -159,7 +157,6 @@ async def test_a_sole_replica_without_its_segments_goes_on_after_the_bucket(tmp_
         assert await tiered.read(4, 5) == ["X"]
 
 
-@pytest.mark.long
 async def test_a_follower_keeps_the_logs_start_while_its_leaders_records_are_set_aside(tmp_path):
     async with tiered_cluster(tmp_path, brokers=2, replica_fetch_backoff_ms=50) as tiered:
         cluster = tiered.cluster

@@ -137,7 +137,6 @@ async def test_lost_answers_and_late_objects_are_cleaned_up(tmp_path):
         assert await tiered.read(0, 5) == texts(0, 5)
 
 
-@pytest.mark.long
 async def test_uploads_go_on_when_only_deletions_fail(tmp_path):
     async with tiered_cluster(tmp_path) as tiered:
         await tiered.create(retention_bytes=str(SEGMENT_BYTES))
@@ -149,7 +148,6 @@ async def test_uploads_go_on_when_only_deletions_fail(tmp_path):
         assert tiered.head.doomed
 
 
-@pytest.mark.long
 async def test_old_segments_go_into_pages_and_expire_from_there(tmp_path):
     async with tiered_cluster(tmp_path) as tiered:
         await tiered.create()
@@ -181,7 +179,6 @@ async def test_copies_can_be_delayed_paused_given_up_and_begun_again(tmp_path):
         assert await tiered.read(4, 9) == texts(4, 9)
 
 
-@pytest.mark.long
 async def test_the_copy_rate_is_limited_and_can_be_changed(tmp_path):
     async with tiered_cluster(tmp_path, remote_log_manager_copy_max_bytes_per_second=1) as tiered:
         await tiered.create()
@@ -232,7 +229,6 @@ async def test_a_missing_head_stops_uploads_and_deletes_nothing(tmp_path):
         await tiered.until_tiered(4)
 
 
-@pytest.mark.long
 async def test_a_damaged_segment_is_not_uploaded(tmp_path):
     async with tiered_cluster(tmp_path) as tiered:
         await tiered.create()
@@ -267,7 +263,6 @@ async def test_a_leader_that_lost_its_log_goes_on_after_the_bucket_in_a_later_ep
         assert tiered.head.leader_epoch > 50
 
 
-@pytest.mark.long
 async def test_a_log_keeps_its_remote_part_when_it_moves_to_another_directory(tmp_path):
     directories = [tmp_path / "1", tmp_path / "other"]
     async with tiered_cluster(tmp_path, controllers=0, log_dirs=list(map(str, directories))) as tiered:
@@ -286,7 +281,6 @@ async def test_a_log_keeps_its_remote_part_when_it_moves_to_another_directory(tm
         assert (await tiered.start_offset(), await tiered.read(0, 7)) == (0, texts(0, 7))
 
 
-@pytest.mark.long
 async def test_only_topics_that_are_noted_as_deleted_and_do_not_exist_are_removed(tmp_path):
     async with tiered_cluster(tmp_path) as tiered:
         await tiered.create()

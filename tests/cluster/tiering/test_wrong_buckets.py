@@ -50,7 +50,6 @@ async def test_a_follower_reports_that_its_bucket_is_not_its_leaders(tmp_path):
         await tiered.until_tiered(2)
 
 
-@pytest.mark.long
 async def test_an_empty_unclean_leader_that_starts_above_zero_waits_for_a_failing_bucket(tmp_path):
     async with tiered_cluster(tmp_path, brokers=2, replica_fetch_backoff_ms=50) as tiered:
         cluster = tiered.cluster
@@ -76,7 +75,6 @@ async def test_an_empty_unclean_leader_that_starts_above_zero_waits_for_a_failin
         assert await tiered.read(2, 7) == list("cdefX")
 
 
-@pytest.mark.long
 async def test_empty_replicas_go_on_from_a_head_of_a_later_epoch(tmp_path):
     async with tiered_cluster(tmp_path, brokers=2, replica_fetch_backoff_ms=50) as tiered:
         cluster = tiered.cluster

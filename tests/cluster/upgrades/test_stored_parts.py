@@ -14,7 +14,7 @@ from tests.support.releases.stored_parts import SOURCE
 from tests.support.sql.engines import until
 from tests.support.waiting import SECONDS
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 
 
 @pytest.fixture(params=formats(since=3))

@@ -24,7 +24,7 @@ from tests.support.releases.two_releases import MixedCluster, Node, Release, mix
 from tests.support.waiting import eventually
 from tests.support.workloads.producer import Load, check, create_topic, leader_of, wait_for_isr
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 
 TOPIC = "orders"
 PARTITIONS = 2

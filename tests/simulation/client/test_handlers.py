@@ -6,8 +6,6 @@ from barnabas.client.consumer.schedule import Job, Schedule
 from tests.simulation.client.handlers import run_handlers_seed
 from tests.support.deliberate_bugs import assert_found
 
-pytestmark = pytest.mark.long
-
 
 @pytest.mark.parametrize("seed", [1, *(pytest.param(each, marks=pytest.mark.proof) for each in range(2, 30))])
 def test_concurrent_handlers_keep_their_promises(seed):

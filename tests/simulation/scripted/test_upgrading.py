@@ -21,7 +21,6 @@ RUNS = [
 ]
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(("seed", "commit"), RUNS)
 def test_a_cluster_is_upgraded_node_by_node(seed: int, commit: str) -> None:
     try:

@@ -54,7 +54,7 @@ def service(bootstrap, folder, loop):
 
 
 @pytest.mark.turns("loop")
-@pytest.mark.parametrize("loop", ["asyncio", pytest.param("uvloop", marks=pytest.mark.long)])
+@pytest.mark.parametrize("loop", ["asyncio", "uvloop"])
 def test_the_service_commits_and_leaves_on_sigterm(tmp_path, loop):
     with embedded() as bootstrap, blocking.Admin(bootstrap) as admin, blocking.Consumer(bootstrap) as invoices:
         admin.create_topics({"orders": 1, "invoices": 1})
@@ -73,7 +73,6 @@ def test_the_service_commits_and_leaves_on_sigterm(tmp_path, loop):
         assert admin.describe_groups("billing")["billing"].state == "Empty"
 
 
-@pytest.mark.long
 def test_the_service_stops_before_an_order_that_it_cannot_bill(tmp_path):
     with embedded() as bootstrap, blocking.Admin(bootstrap) as admin, blocking.Producer(bootstrap) as producer:
         admin.create_topics({"orders": 1, "invoices": 1})

@@ -13,7 +13,6 @@ from tests.support.connect.debezium.events import MARKS, assert_same, comparable
 from tests.support.connect.debezium.in_a_driver import Watcher, summary
 from tests.support.logs import capture_logs
 
-QUICK = ("plain_types", "times", "declared_types", "operations", "defaults", "toast", "schema_changes", "filters")
 JSON = JsonConverter(JsonConverter.settings_class.parse({}))
 HEADERS = SimpleHeaderConverter(SimpleHeaderConverter.settings_class.parse({}))
 
@@ -29,9 +28,7 @@ def rows(records):
     return [record.value["after"] for record in records if encoded(record)[2]]
 
 
-@pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=[] if name in QUICK else pytest.mark.long) for name in CASES]
-)
+@pytest.mark.parametrize("name", CASES)
 def test_the_events_are_those_that_debezium_gave(postgres, name):
     case = CASES[name]
     prepare(case, postgres)

@@ -76,7 +76,6 @@ def test_the_workers_environment_does_not_change_the_session(postgres, monkeypat
     assert watcher.records[0].value["after"] == {"at": "2024-02-01T10:00:00Z"}
 
 
-@pytest.mark.long
 def test_tls_checks_the_server_and_shows_the_clients_certificate(postgres, authority, tmp_path):
     own = private(tmp_path / "own.pem", holders_pem(authority))
     settings = {"database.user": "holder", "database.sslmode": "verify-full"}
@@ -87,7 +86,6 @@ def test_tls_checks_the_server_and_shows_the_clients_certificate(postgres, autho
         validate(postgres, settings | {"database.sslrootcert": stranger})
 
 
-@pytest.mark.long
 def test_the_workers_certificate_is_not_borrowed(postgres, authority, monkeypatch, tmp_path):
     pem = holders_pem(authority)
     monkeypatch.setenv("HOME", str(tmp_path))

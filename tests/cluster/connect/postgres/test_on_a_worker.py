@@ -13,7 +13,6 @@ from tests.support.connect.debezium.on_a_worker import RunningSource
 from tests.support.connect.java_worker import distributed_settings
 from tests.support.connect.workers import WorkerProcess, worker_in_thread
 
-pytestmark = pytest.mark.long
 ROWS = 6000
 WITHOUT_SCHEMAS = dict.fromkeys(("key.converter.schemas.enable", "value.converter.schemas.enable"), "false")
 

@@ -122,7 +122,6 @@ def test_an_offset_from_the_future_stops_the_task(postgres):
         watcher.poll()
 
 
-@pytest.mark.long
 def test_a_failover_stops_the_task_only_if_the_new_primary_lacks_what_was_read(postgres, postgres_server):
     offsets = stopped_before_a_change(postgres)
     before = offsets.get({"server": "shop"})
@@ -157,7 +156,6 @@ def test_the_slot_of_another_database_is_left_alone(postgres, postgres_server):
             watcher.poll()
 
 
-@pytest.mark.long
 def test_the_stream_survives_a_crash_of_the_server(postgres, postgres_server):
     postgres.sql("CREATE TABLE t (id int PRIMARY KEY)")
     with Watcher(postgres, {"max.batch.size": "10"}) as watcher:
@@ -172,7 +170,6 @@ def test_the_stream_survives_a_crash_of_the_server(postgres, postgres_server):
     assert summary(watcher.records) == [("c", n) for n in range(1, 52)]
 
 
-@pytest.mark.long
 def test_the_connector_does_not_hold_up_a_server_that_shuts_down(postgres, postgres_server):
     postgres.sql(ORDERS)
     with Watcher(postgres) as watcher:

@@ -55,7 +55,6 @@ def test_the_server_decides_which_keys_come_later(postgres):
 
 
 @pytest.mark.turns("seed")
-@pytest.mark.long
 @pytest.mark.parametrize("exactly_once", [True, False])
 @pytest.mark.parametrize("seed", range(3))
 def test_the_topics_end_up_as_the_tables_whatever_happens_between_crashes(postgres, seed, exactly_once):

@@ -16,7 +16,6 @@ from barnabas.client.blocking import Consumer, Producer
 from tests.support.sql.rest import Rest
 from tests.support.waiting import SECONDS, eventually
 
-pytestmark = pytest.mark.long
 STATEMENTS = """
 SET 'statestore.cache.max.bytes' = '0';
 CREATE STREAM amounts (amount BIGINT) WITH (kafka_topic='amounts', value_format='JSON');

@@ -12,7 +12,6 @@ from barnabas.sql.engine.refusals import Refused
 from barnabas.sql.errors import SqlError
 from tests.support.sql.engines import ORDERS, TOTALS, Sql, engine_on, take, until
 
-pytestmark = pytest.mark.long
 SERVICE = "_barnabas-sql-default_"
 OWN_ACLS = [
     *(Acl("topic", SERVICE, "User:sql", it, pattern="prefixed") for it in ("create", "read", "write", "delete")),

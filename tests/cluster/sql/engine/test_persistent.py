@@ -47,7 +47,6 @@ async def test_a_table_outlives_its_server_and_leaves_nothing_when_it_is_dropped
     assert [*tmp_path.iterdir()] == []
 
 
-@pytest.mark.long
 async def test_a_paused_query_answers_pull_queries_and_reads_on_after_resume(server):
     async with server() as sql:
         id = await sql.start(ORDERS + TOTALS)
@@ -125,7 +124,6 @@ async def test_a_bad_record_goes_to_the_processing_log_or_stops_only_its_own_que
         assert sum(float(line.split()[-1]) for line in counted) >= 1
 
 
-@pytest.mark.long
 async def test_two_servers_agree_share_the_work_and_forward_pull_queries(server):
     async with server() as one, server() as other:
         await one.run(ORDERS)
@@ -205,7 +203,6 @@ async def test_a_row_from_the_future_stops_no_query(server):
         assert await sql.rows("SELECT * FROM counts;") == [("tea", 2)]
 
 
-@pytest.mark.long
 async def test_a_pull_query_can_wait_for_all_queries_before_it(server):
     async with server() as sql:
         await sql.run(ORDERS + WAITING)
@@ -232,7 +229,6 @@ async def test_a_pull_query_does_not_wait_for_a_query_that_fails(server):
             await sql.rows(ALL)
 
 
-@pytest.mark.long
 async def test_a_query_whose_topic_has_grown_names_a_way_out_in_sql(server):
     async with server() as sql:
         id = await sql.start(ORDERS + TOTALS)
@@ -253,7 +249,6 @@ async def test_only_a_cache_joins_the_updates_of_one_commit(server, barnabas, ca
     assert barnabas.values("TOTALS", committed=True) == [b'{"TOTAL":%d}' % total for total in totals]
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("guarantee", ["exactly_once_v2", "at_least_once"])
 async def test_a_query_can_be_told_to_skip_the_rows_that_its_topic_refuses(server, guarantee):
     create = "CREATE OR REPLACE STREAM wide AS SELECT product, qty, RPAD('', qty, 'x') FROM orders;"

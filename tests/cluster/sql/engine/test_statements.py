@@ -86,7 +86,6 @@ async def test_schemas_are_registered_read_and_deleted(server, barnabas):
     assert await SchemaRegistry(barnabas.schema_registry).subjects() == ["orders-value"]
 
 
-@pytest.mark.long
 async def test_connectors_are_made_shown_and_dropped(server, barnabas, tmp_path):
     async with server(is_server=False, connect={"url": barnabas.connect_url}) as sql:
         create = f"""CREATE SINK CONNECTOR IF NOT EXISTS `copy`

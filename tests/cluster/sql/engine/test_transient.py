@@ -64,7 +64,6 @@ async def test_open_queries_are_limited_listed_and_terminated(server):
         assert await sql.rows("SELECT * FROM orders;") == []
 
 
-@pytest.mark.long
 async def test_a_push_query_ends_when_its_topic_is_deleted(server):
     async with server(is_server=False) as sql:
         await sql.run(ORDERS)

@@ -67,7 +67,6 @@ def test_a_read_only_console_changes_nothing_and_hidden_records_stay_hidden(kafk
         assert "SOLD" in browser.get("/sql/queries").text
 
 
-@pytest.mark.long
 def test_a_console_with_logins_refuses_a_server_without(url):
     with (
         testing.kafka(secure=True) as secure,
