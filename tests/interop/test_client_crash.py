@@ -22,6 +22,7 @@ def kafka() -> Iterator[ApacheKafka]:
         yield running
 
 
+@pytest.mark.proof
 async def test_each_broker_is_killed(kafka: ApacheKafka) -> None:
     brokers = [node for node in kafka.layout.nodes if node.role == "broker"]
     acts = [(partial(kafka.kill, node.id), partial(kafka.start, node)) for node in brokers]

@@ -11,8 +11,9 @@ from tests.support.kafka.apache_kafka import ApacheKafka
 CHECKS = checks()
 
 
+@pytest.mark.turns("kind")
 @pytest.mark.parametrize("name", CHECKS)
-@pytest.mark.parametrize("kind", ["trio", "asyncio", pytest.param("blocking", marks=pytest.mark.proof)])
+@pytest.mark.parametrize("kind", ["trio", "asyncio", "blocking"])
 def test_client(kafka_of_one: ApacheKafka, kind: str, name: str) -> None:
     kinds.run(kind, CHECKS[name], kafka_of_one.bootstrap)
 

@@ -188,11 +188,13 @@ def check_serves(server: Left, writer: Left, *, clean: bool) -> None:
         server.side.server.kill()
 
 
+@pytest.mark.turns("clean")
 @pytest.mark.parametrize("clean", [False, True], ids=["killed", "stopped"])
 def test_barnabas_serves_what_kafka_wrote(kafka: Left, barnabas: Left, clean: bool) -> None:
     check_serves(barnabas, kafka, clean=clean)
 
 
+@pytest.mark.turns("clean")
 @pytest.mark.parametrize("clean", [False, True], ids=["killed", "stopped"])
 def test_kafka_serves_what_barnabas_wrote(kafka: Left, barnabas: Left, clean: bool) -> None:
     check_serves(kafka, barnabas, clean=clean)

@@ -11,11 +11,12 @@ from tests.support.client.guide import EXAMPLES, GIVEN, run_example
 from tests.support.client.kinds import KINDS
 from tests.support.kafka import apache_kafka
 from tests.support.kafka.older_broker import kafka_of_release
+from tests.support.tiers import one_in_turn
 
 RELEASES = ("2.8.2", "3.9.1", "4.4.0")
 
 
-@pytest.fixture(scope="module", params=RELEASES)
+@pytest.fixture(scope="module", params=one_in_turn(RELEASES))
 def bootstrap(request: pytest.FixtureRequest) -> Iterator[str]:
     """A broker with the records that the examples read."""
     if why := apache_kafka.missing():

@@ -47,7 +47,7 @@ class Costs:
         report = yield
         if report.when == "teardown":
             before, self._counted = self._counted, cpu_so_far()
-            report.cpu = self._counted - before
+            report.cpu = max(0.0, self._counted - before)  # an orphan takes its seconds with it
         return report
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:

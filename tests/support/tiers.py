@@ -9,7 +9,7 @@ import os
 import subprocess
 import zlib
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from pathlib import Path
 from typing import Final
@@ -51,6 +51,12 @@ def turn() -> int:
     if "TURN" in os.environ or not (_TESTS.parent / ".git").exists():
         return int(os.environ.get("TURN", "0"))
     return int(subprocess.check_output(["git", "log", "-1", "--format=%ct"], cwd=_TESTS))
+
+
+def one_in_turn(values: Sequence[object]) -> list[object]:
+    """For the `params` of a costly fixture: unlike with the marker `turns`, all its tests get the same value."""
+    chosen = values[turn() % len(values)]
+    return [pytest.param(value, marks=[] if value is chosen else [pytest.mark.proof]) for value in values]
 
 
 def out_of_turn(items: list[pytest.Item]) -> Iterator[pytest.Item]:

@@ -60,6 +60,7 @@ def program(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.
     return create
 
 
+@pytest.mark.turns("program")
 @pytest.mark.parametrize("program", PROGRAMS, indirect=True, ids=str)
 def test_a_client_whose_certificate_has_ended(program: Callable[..., None], tmp_path: Path) -> None:
     with broker(tmp_path) as bootstrap:

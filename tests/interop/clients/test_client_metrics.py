@@ -17,6 +17,7 @@ PRODUCERS = {"java": "producer-1", "franz-go": "kgo"}
 """Their client ids, where nobody has chosen one."""
 
 
+@pytest.mark.turns("kind")
 @pytest.mark.parametrize("kind", [kind for kind in KINDS if kind.name in PRODUCERS], ids=str)
 def test_pushes_its_metrics(kind: Kind) -> None:
     """The subscription comes first: a client that was connected before it would only notice when it connects again."""

@@ -147,6 +147,7 @@ def test_is_told_why_it_is_refused(client: Client, topic: str) -> None:
     assert refused.value.code == ErrorCode.MESSAGE_TOO_LARGE
 
 
+@pytest.mark.turns("client")
 def test_survives_the_kill_of_a_leader(client: Client, barnabas: Cluster, topic: str) -> None:
     client.create(topic, configs={"min.insync.replicas": "2"})
     wait_for_isr(barnabas.bootstrap, topic, 3)

@@ -29,6 +29,7 @@ def librdkafka(bootstrap):
     return {"bootstrap.servers": bootstrap, **SASL, "sasl.username": "admin", "sasl.password": "pw"}
 
 
+@pytest.mark.proof
 def test_the_life_of_a_file(tmp_path, monkeypatch):
     if (lacking := missing()) is not None:
         pytest.skip(lacking)

@@ -36,6 +36,7 @@ def ours(bootstrap):
         yield rest.url
 
 
+@pytest.mark.turns("name")
 @pytest.mark.parametrize("name", CASES)
 def test_debezium_gives_the_recorded_events(javas, bootstrap, postgres, name, request):
     events = events_of(CASES[name], javas, bootstrap, postgres)

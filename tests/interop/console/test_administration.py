@@ -40,6 +40,7 @@ def finish(tab):
     assert tab.page.get_attribute("[data-state]", "data-state") == "done", tab.text
 
 
+@pytest.mark.turns("site")
 def test_a_group_with_markup_in_its_names(tab, scenes):
     topic, group = scenes.topic("orders"), f"../{MARKUP}"
     scenes.commit(group, topic, 4, 7)
@@ -69,6 +70,7 @@ def test_a_group_with_markup_in_its_names(tab, scenes):
     assert scenes.offsets(group) == []
 
 
+@pytest.mark.turns("site")
 def test_the_group_without_a_name(tab, scenes):
     scenes.commit("", scenes.topic("orders"), 4, 7)
     tab.go("/groups/~")
@@ -80,6 +82,7 @@ def test_the_group_without_a_name(tab, scenes):
     tab.go("/groups/~", 404)
 
 
+@pytest.mark.turns("site")
 def test_a_queue(tab, scenes):
     topic, queue = scenes.topic("mails"), f"queue/{MARKUP}"
     scenes.queue(queue, topic, 2, 10)
@@ -105,6 +108,7 @@ def test_a_queue(tab, scenes):
     assert queue not in [each.group for each in scenes.admin.list_groups()]
 
 
+@pytest.mark.turns("site")
 def test_brokers_their_settings_and_a_cordon(tab, scenes):
     [broker] = scenes.broker_ids()
     until(tab, "/brokers", f"broker {broker}")
@@ -133,6 +137,7 @@ def test_brokers_their_settings_and_a_cordon(tab, scenes):
     )
 
 
+@pytest.mark.turns("site")
 def test_transactions(tab, scenes):
     topic, name = scenes.topic("paid", records=3), f"../{MARKUP}"
     scenes.hang(topic)

@@ -80,6 +80,7 @@ def test_a_user_with_few_permissions_sees_nothing_else_and_each_page_fits_a_phon
     assert statuses["/topics/{topic:name}/records"] == statuses["/groups/{group:name}"] == 200
 
 
+@pytest.mark.turns("site")
 def test_passwords_and_quotas_are_set_and_removed(site, tab):
     page = tab.page
     tab.go("/access")

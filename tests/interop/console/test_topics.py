@@ -34,6 +34,7 @@ def follow(tab, name, within="main"):
         tab.page.locator(within).get_by_role("link", name=name, exact=True).first.click()
 
 
+@pytest.mark.turns("site")
 def test_from_the_list_through_a_topic_to_the_flow(tab, orders):
     tab.go(f"/topics?q={TOPIC}")
     tab.page.locator("tbody td:last-child", has_text=re.compile("^4$")).wait_for()  # the page keeps itself up to date
@@ -64,6 +65,7 @@ def test_from_the_list_through_a_topic_to_the_flow(tab, orders):
     assert [row[:3] for row in cells(tab)] == [[TOPIC, QUEUE, "1"]]
 
 
+@pytest.mark.turns("site")
 def test_the_overview_fills_itself(tab, orders):
     tab.go("/")
     tab.page.get_by_text("Checked at").wait_for()
@@ -74,6 +76,7 @@ def test_the_overview_fills_itself(tab, orders):
     tab.check("overview")
 
 
+@pytest.mark.turns("site")
 def test_a_topic_from_its_creation_to_its_deletion(tab, site):
     name = "seen.brief"
     tab.go("/topics")

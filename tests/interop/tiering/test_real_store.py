@@ -151,6 +151,7 @@ def test_two_clusters_with_one_prefix_and_one_id(seaweedfs, tmp_path):
         assert problems(location) == []
 
 
+@pytest.mark.turns("buckets")
 @pytest.mark.parametrize("buckets", ["one bucket", "two buckets"])
 def test_a_restore_as_other_clients_see_it(seaweedfs, tmp_path, buckets):
     old_location = seaweedfs.new_location()
