@@ -39,7 +39,7 @@ def test_the_schema_is_whole() -> None:
 
 def test_importing_the_protocol_imports_no_message() -> None:
     program = (
-        "import sys\n"
+        "import __future__, sys\n"
         "before = set(sys.modules)\n"
         "import barnabas.protocol\n"
         "package = sorted(set(sys.modules) - before)\n"
@@ -49,7 +49,7 @@ def test_importing_the_protocol_imports_no_message() -> None:
         "print(json.dumps([package, names]))\n"
     )
     package, names = json.loads(subprocess.check_output([sys.executable, "-c", program]))
-    assert package == ["__future__", "barnabas", "barnabas.protocol"]
+    assert package == ["barnabas", "barnabas.protocol"]
     loaded = set(names)
     assert {name for name in loaded if name.startswith("barnabas.protocol.messages.")} == {
         "barnabas.protocol.messages.index"

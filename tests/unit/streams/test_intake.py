@@ -6,6 +6,7 @@ import pytest
 import trio
 from trio.testing import MockClock, wait_all_tasks_blocked
 
+from barnabas.client import Consumer
 from barnabas.streams.runtime.intake import Intake
 from barnabas.streams.runtime.waiting import Wakeup
 
@@ -16,7 +17,7 @@ def test_a_standstill_beyond_the_session_timeout_is_logged(caplog, seconds, warn
 
     async def main():
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(Intake(AsyncMock(), Wakeup()).attend, 6.0)
+            nursery.start_soon(Intake(AsyncMock(Consumer), Wakeup()).attend, 6.0)
             await wait_all_tasks_blocked()
             clock.jump(seconds)
             await wait_all_tasks_blocked()

@@ -64,7 +64,7 @@ async def test_a_record_that_is_refused_ends_it(
     brokers: FakeCluster, cluster: Cluster, autojump_clock: MockClock
 ) -> None:
     brokers.refusals[ApiKey.PRODUCE].append(ErrorCode.INVALID_RECORD)
-    with pytest.raises(BrokerError, match="t-0: INVALID_RECORD"):
+    with pytest.RaisesGroup(pytest.RaisesExc(BrokerError, match="t-0: INVALID_RECORD")):
         async with Producer(cluster) as producer:
             await loads.produce(producer, Plan("t", 50, 100), 1000, nothing)
 
