@@ -47,6 +47,7 @@ async def produce_and_read(bootstrap: str, topic: str, values: list[bytes], **se
         await consumer.stop()
 
 
+@pytest.mark.turns("acks")
 @pytest.mark.parametrize("codec", [None, "gzip", "snappy", "lz4", "zstd"])
 @pytest.mark.parametrize("acks", [0, 1, "all"])
 def test_produces_and_fetches_with_every_codec_and_acks(

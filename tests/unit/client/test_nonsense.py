@@ -154,6 +154,7 @@ USES: dict[str, Callable[[Cluster], Awaitable[None]]] = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("use", USES)
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_clients_raise_only_their_errors_and_end(

@@ -138,6 +138,7 @@ class History:
             self.cluster.alter_isr(name, partition.index, *isr)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("loses_disks", [False, True])
 @pytest.mark.parametrize("seed", range(25))
 def test_the_metadata_never_contradicts_itself(seed: int, loses_disks: bool) -> None:

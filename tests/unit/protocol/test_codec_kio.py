@@ -152,6 +152,7 @@ def test_random_messages_equal_kios_bytes_and_come_back(schema: MessageSchema, m
             assert codec.decode(cls, version, expected.getvalue()) == (message, len(expected.getvalue()))
 
 
+@pytest.mark.long
 def test_kio_lacks_only_coordinator_records() -> None:
     missing = {
         schema.kind

@@ -54,6 +54,7 @@ def test_every_cut_of_every_message_is_malformed(cases: Cases, make_message: Mak
                 assert try_decode(cls, version, data[:cut]) is not None, (cls, version, cut)
 
 
+@pytest.mark.long
 def test_random_bytes_and_damaged_messages_raise_nothing_else(cases: Cases, make_message: Make) -> None:
     random = Random(7)
     for cls, version in cases:

@@ -115,6 +115,7 @@ class Twin:
         return prefix + self.fields(field.get("fields") or self.common[kind], value)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("schema", SCHEMA, ids=[schema["name"] for schema in SCHEMA])
 def test_random_messages_equal_the_twins_bytes_and_come_back(schema: dict[str, Any], make_message: Make) -> None:
     cls = message_class(schema["name"])

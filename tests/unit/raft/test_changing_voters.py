@@ -92,6 +92,7 @@ def test_a_voter_that_moved_tells_the_others() -> None:
 # --- broken rules are found, and more of them in `tests/simulation/mutants/bugs/metadata/quorum.py` ---
 
 
+@pytest.mark.long
 @pytest.mark.mutant
 def test_a_change_that_loses_the_majority_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Leader, "is_caught_up", lambda *_: True)

@@ -118,6 +118,7 @@ orders = st.builds(
 )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("type", ["AVRO", "JSON"])
 @given(order=orders)
 def test_everything_comes_back(type: str, order: Order) -> None:

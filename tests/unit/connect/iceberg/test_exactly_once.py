@@ -66,6 +66,7 @@ def test_the_moments_cover_a_whole_run(lake):
 EACH_MOMENT = pytest.mark.parametrize("number", sample(range(MOMENTS), every=12, rest=pytest.mark.long))
 
 
+@pytest.mark.long
 @EACH_MOMENT
 def test_a_crash_loses_and_repeats_nothing(lake, number):
     def crash():

@@ -154,6 +154,7 @@ def test_the_process_dies_at_any_change(written, crashed):
         written.check(disk.copy(), was_closed=number % 2 == 1)
 
 
+@pytest.mark.long
 def test_the_machine_dies_at_any_change(written, crashed):
     """Any part of what was not synced may be lost, and so may be the checkpoint of what was."""
     random = Random(1)

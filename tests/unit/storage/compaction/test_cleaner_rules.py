@@ -294,6 +294,7 @@ def test_a_map_with_room_for_one_key_gets_on(compacted):
     assert left(compacted)[:2] == [(8, b"a", b"4"), (9, b"b", b"4")]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("key_bytes", [4, 24, 25, 36, 63, 64, 300])
 def test_the_map_takes_no_more_memory_than_it_may(key_bytes):
     limit = 4 << 20
