@@ -11,6 +11,8 @@ from barnabas.protocol.schema_languages.avro_types import AvroType, simple_name
 DROPPED: Final = "barnabas.dropped"
 """The property that keeps the name of a dropped logical type."""
 _UNDERLYING: Final = {"int": int, "long": int, "string": str, "bytes": bytes}
+WRITERS_KEYS: Final[set[str]] = set()
+"""The undeclared keys that schemas have given to TypedDicts in this process. They are no misspellings."""
 
 
 def pair(root: Node, schema: AvroType) -> None:
@@ -54,5 +56,7 @@ def pair(root: Node, schema: AvroType) -> None:
             {f.name for each in schemas for f in each.fields},
         )
         record.unsent, record.known = declared - written, None if record in rivals else declared | written
+        if record.layout.make is None:
+            WRITERS_KEYS.update(written - declared)
     for union, kept in used.items():
         union.members = [each for each in union.members if each in kept or not isinstance(each, Record)]

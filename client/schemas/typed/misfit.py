@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from copy import deepcopy
 from datetime import datetime, time, timedelta
+from functools import partial
 from math import isclose
 from typing import Any, Final
 
@@ -16,6 +18,7 @@ _UNSENT: Final = (
     "; a reader calls the class with the schema's fields alone. Those leave out init=False fields (use kw_only=True),"
     " and __post_init__ and validators run again"
 )
+_MASKED: Final = " after pydantic's serializer or exclusion, which this format does not apply: change the field itself"
 
 
 class Misfit(ValueError):
@@ -49,6 +52,21 @@ def check_arrival(sent: Any, read: Convert, data: Any, *, blames_class: bool, is
     except BAD_VALUE as error:
         raise Misfit(f"a reader could not make it again: {error}") from error
     _compare(sent, arrived, _UNSENT if blames_class else "", is_coarse)
+
+
+def check_unmasked(value: Any, attributes: list[str], serialized: set[str]) -> None:
+    """Raise Misfit unless what pydantic writes for the `serialized` attributes stands for what they hold."""
+    dump = getattr(value, "model_dump", None) or partial(value.__pydantic_serializer__.to_python, value)
+    others = {name: deepcopy(getattr(value, name)) for name in attributes if name not in serialized}
+    try:
+        written = dump(mode="json", include=serialized, by_alias=False, round_trip=True)
+        meant = value.__pydantic_validator__.validate_python(
+            others | written if others else written, strict=False, by_alias=False, by_name=True
+        )
+    except BAD_VALUE as error:
+        raise Misfit(f"it could not be read back{_MASKED}").inside(" or ".join(sorted(serialized))) from error
+    before, after = ({name: getattr(each, name) for name in serialized} for each in (value, meant))
+    _compare(before, after, _MASKED, is_coarse=False)
 
 
 def _is_rounded(sent: Any, arrived: Any) -> bool:

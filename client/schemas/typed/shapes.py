@@ -7,12 +7,17 @@ schema decides which of them survive.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from functools import partial
+from difflib import get_close_matches
+from functools import lru_cache, partial
 from types import NoneType
-from typing import Any, Final, NamedTuple
+from typing import Annotated, Any, Final, NamedTuple
+
+import msgspec
 
 from barnabas.client.errors import ConfigurationError
-from barnabas.client.schemas.typed.misfit import BAD_VALUE, Misfit, not_valid
+from barnabas.client.schemas.typed.avro_pairing import WRITERS_KEYS
+from barnabas.client.schemas.typed.misfit import BAD_VALUE, Misfit, check_unmasked, not_valid
+from barnabas.client.schemas.typed.pydantic_hooks import serialized_fields
 from barnabas.client.schemas.typed.scalars import Convert
 from barnabas.client.schemas.typed.tree import (
     Array,
@@ -56,6 +61,12 @@ class Shapes:
         self.back: Final[Convert] = back or _same
 
     def _of(self, node: Node) -> Shape:
+        out, back = self._of_kind(node)
+        for limit in node.limits:
+            out = partial(_within, Annotated[node.kind, limit], out or _same)
+        return Shape(out, back)
+
+    def _of_kind(self, node: Node) -> Shape:
         match node:
             case Leaf(row=row) if self._is_avro:
                 return Shape(row.as_read if self.may_change else None)
@@ -131,6 +142,14 @@ def _refuse(name: str, value: Any) -> Any:
     raise not_valid(value, name)
 
 
+def _within(limited: Any, out: Convert, value: Any) -> Any:
+    try:
+        msgspec.convert(value, limited)
+    except msgspec.ValidationError as error:
+        raise Misfit(str(error)) from None
+    return out(value)
+
+
 def _url_out(node: Url, value: Any) -> Any:
     return str(value) if type(value) is node.kind else _refuse(node.name, value)
 
@@ -192,6 +211,8 @@ def _of_object(node: Record, shapes: Mapping[str, Shape], make: Any) -> Shape:
     kind, convert = node.kind, _fields_out(node, shapes)
     sent = [(field.name, field.attribute) for field, _ in node.fields if field.name not in node.unsent]
     read = [(field.name, field.attribute, shapes[field.name].back) for field, _ in node.fields]
+    attributes = [attribute for _, attribute in sent]
+    serialized = serialized_fields(kind).intersection(attributes)
 
     def out(value: Any) -> Any:
         if type(value) is not kind and not _is_parametrized(kind, type(value)):
@@ -210,7 +231,12 @@ def _of_object(node: Record, shapes: Mapping[str, Shape], make: Any) -> Shape:
                 given[attribute] = found[name] if of_field is None else of_field(found[name])
         return make(**given)
 
-    return Shape(out, back)
+    def unmasked_out(value: Any) -> Any:
+        found = out(value)
+        check_unmasked(value, attributes, serialized)
+        return found
+
+    return Shape(unmasked_out if serialized else out, back)
 
 
 def _is_parametrized(kind: type, generic: type) -> bool:
@@ -238,6 +264,9 @@ def _of_typed_dict(node: Record, shapes: Mapping[str, Shape], is_avro: bool) -> 
                 raise Misfit("it is missing, and Avro cannot leave it out").inside(name)
         if known is None or known.issuperset(value):
             return convert({**value})
+        for name in value.keys() - known - WRITERS_KEYS:
+            if meant := _resembling(name, frozenset(known.difference(value))):
+                raise Misfit(f"the schema has no such key: did you mean {meant[0]!r}?").inside(str(name))
         return convert({name: each for name, each in value.items() if name in known})
 
     def back(found: Any) -> Any:
@@ -251,6 +280,11 @@ def _of_typed_dict(node: Record, shapes: Mapping[str, Shape], is_avro: bool) -> 
         return found
 
     return Shape(out, back if backs or optional else None)
+
+
+@lru_cache(maxsize=1024)
+def _resembling(name: object, missing: frozenset[str]) -> list[str]:
+    return get_close_matches(str(name), missing, n=1, cutoff=0.75)
 
 
 class _UnionOut:

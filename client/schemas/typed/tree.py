@@ -10,6 +10,8 @@ from enum import Enum
 from types import NoneType, UnionType
 from typing import Annotated, Any, Final, Literal, NewType, Union, get_args, get_origin
 
+import msgspec
+
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.schemas.typed.classes import MISSING, Field, Layout, layout_of
 from barnabas.client.schemas.typed.scalars import BY_CLASS, DECIMAL, LOCAL_DATETIME, Digits, Scalar, decimal_of
@@ -21,6 +23,7 @@ _OF_PYDANTIC: Final = {
     "NaiveDatetime": LOCAL_DATETIME,
     "EmailStr": BY_CLASS[str],
 }
+_LIMITS: Final = ("gt", "ge", "lt", "le", "multiple_of", "pattern", "min_length", "max_length")
 
 
 @dataclass(eq=False)
@@ -30,6 +33,7 @@ class Node:
     kind: Any
     choices: tuple[Any, ...] = field(default=(), kw_only=True)
     """The values of a `Literal`."""
+    limits: list[msgspec.Meta] = field(default_factory=list, kw_only=True)
 
     @property
     def name(self) -> str:
@@ -147,9 +151,9 @@ class _Resolver:
             is_raw = others or (issubclass(kind, Enum) and issubclass(kind, int))
             return replace(Node(object) if is_raw else self.of(kind), choices=parts)
         if origin in (list, Sequence) and len(parts) == 1:
-            return Array(origin, self.of(parts[0]))
+            return Array(origin, self.of(parts[0]), limits=_limits(notes))
         if origin in (dict, Mapping) and len(parts) == 2 and self.of(parts[0]).kind is str:
-            return Map(origin, self.of(parts[1]))
+            return Map(origin, self.of(parts[1]), limits=_limits(notes))
         return self._of_class(NoneType if hint is None else origin or hint, notes)
 
     def _of_class(self, kind: Any, notes: tuple[Any, ...]) -> Node:
@@ -158,7 +162,7 @@ class _Resolver:
         if not isinstance(kind, type):
             raise no_place(kind)
         if row := _row(kind, notes):
-            return Leaf(row.kind, row)
+            return Leaf(row.kind, row, limits=_limits(notes) if kind in (int, float, str, bytes) else [])
         if issubclass(kind, Enum):
             return Symbols(kind, _texts(kind))
         if kind.__module__ == "pydantic.networks" and hasattr(kind, "unicode_string"):
@@ -169,6 +173,11 @@ class _Resolver:
             record = self._records[kind] = Record(kind, layout)  # before its fields, which may refer back to it
             record.fields += [(each, self.of(each.hint)) for each in layout.fields]
         return self._records[kind]
+
+
+def _limits(notes: tuple[Any, ...]) -> list[msgspec.Meta]:
+    metas = [each for each in notes if isinstance(each, msgspec.Meta)]
+    return [each for each in metas if any(getattr(each, name) is not None for name in _LIMITS)]
 
 
 def _row(kind: type, notes: tuple[Any, ...]) -> Scalar | None:

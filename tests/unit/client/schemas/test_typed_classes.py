@@ -61,6 +61,7 @@ class Checked:
 @pydantic.dataclasses.dataclass
 class Aliased:
     count: int = pydantic.Field(1, alias="Count")
+    pin: int = pydantic.Field(0, exclude=True)
 
 
 class OwnInit(pydantic.BaseModel):
@@ -68,6 +69,31 @@ class OwnInit(pydantic.BaseModel):
 
     def __init__(self, **fields):
         super().__init__(**fields)
+
+
+class Card(pydantic.BaseModel, strict=True):
+    number: str = ""
+    codes: list[Annotated[str, pydantic.PlainSerializer(lambda _: "*", when_used="json")]] = []
+    owner: str = pydantic.Field("", alias="Owner", exclude_if=lambda owner: owner != "shop")
+    until: Annotated[date, pydantic.PlainSerializer(date.isoformat)] = date.max
+    chip: bytes = b"\xff"
+
+    @pydantic.field_serializer("number")
+    def last_digits(self, number):
+        return number[-4:]
+
+
+@pydantic.dataclasses.dataclass
+class Hidden:
+    pin: int = 0
+
+    @pydantic.model_serializer
+    def nothing(self):
+        return {}
+
+
+class Limited(msgspec.Struct):
+    sizes: Annotated[list[Annotated[int, msgspec.Meta(gt=0)] | None], msgspec.Meta(max_length=2)]
 
 
 class Click(msgspec.Struct, rename="camel", kw_only=True, frozen=True):
@@ -105,6 +131,9 @@ class Cents:
     [
         Account(userName="ada", home="https://shop.example/a", colour="blue"),
         Checked(2),
+        Card(number="1111", Owner="shop"),
+        Hidden(),
+        Limited([1, None]),
         Aliased(Count=2),
         OwnInit(Counts={"tea": 2}),
         Click(seen_at=datetime(2020, 1, 1)),
@@ -122,6 +151,13 @@ def test_these_arrive_equal(format, value):
         (Account(userName="ada", password="hunter2"), "^password: (?!.*hunter2)"),
         (Account.model_construct(name=""), "(?s)could not make it again.*at least 1"),
         (Visit(datetime(2020, 1, 1, tzinfo=EAST)), "^day: .*init=False"),
+        (Card(number="41111111"), "^number: .*serializer"),
+        (Page[Card](items=[Card(codes=["123"])]), "^items.codes.0: "),
+        (Card(Owner="ada"), "^owner: "),
+        (holder(Hidden)(Hidden(1)), "^it.pin: "),
+        (Aliased(pin=1), "^pin: "),
+        (Limited([0]), "^sizes: .*>= 1"),
+        (Limited([1, 2, 3]), "^sizes: .*length <= 2"),
         (Salted(1), "could not make it again.*salt"),
         (Cents(1), "^amount: "),
         (holder(datetime)(datetime(2020, 1, 1)), "^it: .*has no time zone"),
@@ -197,6 +233,17 @@ def test_a_typed_dict_of_another_version_can_be_sent_on():
     read = format_of(theirs, Sale).decode(format_of(theirs).encode({"item": "tea", "added": 1}))
     assert again("AVRO", holder(Sale)(read)).it == {"item": "tea", "note": None}
     assert again("AVRO", holder(Sale | dict[str, str])({"item": "a", "b": "c"})).it == {"item": "a", "b": "c"}
+
+
+def test_a_misspelt_key_is_refused_unless_a_writer_has_it():
+    class Sale(TypedDict, total=False):
+        coupon: str
+
+    with pytest.raises(ValueError, match=r"^it.cuopon: .*'coupon'"):
+        again("AVRO", holder(Sale)({"cuopon": "tea"}))
+    theirs = WithReferences(record_of(coupons="long"))
+    read = format_of(theirs, Sale).decode(format_of(theirs).encode({"coupons": 1}))
+    assert again("AVRO", holder(Sale)(read)).it == {}
 
 
 def test_a_generic_model_has_a_valid_name():
