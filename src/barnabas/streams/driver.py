@@ -132,7 +132,7 @@ class TestDriver:
         source = self._readers[topic].plan.sources[topic]
         key, value = (
             item if item is None or isinstance(item, bytes) else self._converted(serde.encode, item)
-            for serde, item in ((source.key, key), (unchecked(source.value), value))
+            for serde, item in ((unchecked(source.key), key), (unchecked(source.value), value))
         )
         pairs = tuple(headers.items() if isinstance(headers, dict) else headers)
         if not isinstance(timestamp, int):

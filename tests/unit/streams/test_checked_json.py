@@ -45,6 +45,31 @@ class Reading(pydantic.BaseModel):
     level: float | None = pydantic.Field(serialization_alias="Level")
 
 
+class Login(pydantic.BaseModel, extra="allow"):
+    token: pydantic.SecretStr | None = None
+    more: Any = None
+
+
+class Vault(pydantic.BaseModel):
+    pins: set[pydantic.SecretStr]
+
+
+class Doubled(pydantic.BaseModel):
+    count: Annotated[int, pydantic.AfterValidator(lambda count: count * 2)]
+
+
+class Public(Login):
+    card: Annotated[str, pydantic.PlainSerializer(lambda _: "*")] = ""
+    pin: int = pydantic.Field(0, exclude=True)
+    name: str = pydantic.Field("", validation_alias="Name")
+    inner: Login | None = pydantic.Field(None, validation_alias="Inner")
+    _cache: object = pydantic.PrivateAttr(default_factory=object)
+
+
+class Report(Reading, Login):
+    pass
+
+
 class Keys(TypedDict):
     level: float | None
 
@@ -64,6 +89,13 @@ class Keys(TypedDict):
         (tuple[int, float], (1, nan), "^1: "),
         (Literal[1], True, "could not read"),
         (float, inf, "cannot hold inf"),
+        (dict, {"a": [2**70, nan]}, "^a.1: "),
+        (list, [None, -inf], "^1: "),
+        (Doubled, {"count": "many"}, "could not read"),
+        (Report, Report(level=1, token="hunter2"), "^token: "),
+        (Order, Order(more={1: 2}), "^more.1: "),
+        (Public, Public(Inner=Login(token="hunter2")), "^inner.token: "),
+        (Vault, Vault(pins={"1"}), "^pins: "),
         (int, 1.5, "could not read"),
     ],
 )
@@ -74,12 +106,36 @@ def test_a_value_that_would_not_arrive_is_refused(kind, value, reason):
 
 @pytest.mark.parametrize(
     ("kind", "value", "path"),
-    [(Order, Gift(), "wish"), (Cents, Cents(1), "amount"), (Order, Order(more={1: 2}), "more.1")],
+    [
+        (Order, Gift(), "wish"),
+        (Cents, Cents(1), "amount"),
+        (Order, Order(more=date.min), "more"),
+        (Order, Order(parts=[Order(more={"a": {1}})]), "parts.0.more.a"),
+        (Order, Order(more=Order()), "more"),
+        (Login, Login(token="hunter2"), "token"),
+        (Login, Login(more=date.min), "more"),
+        (Login, Login(extra=date.min), "extra"),
+        (Public, Public(token="hunter2"), "token"),
+        (list[Doubled], [Doubled(count=1)], "0.count"),
+    ],
 )
-def test_a_store_also_refuses_what_its_class_would_change(kind, value, path):
-    assert json_of(kind).encode(value) == JSON.encode(value)
-    with pytest.raises(ValueError, match=f"^{path}: it would be read back changed"):
-        json_of(kind).for_store(is_key=False).encode(value)
+def test_what_the_class_would_change_is_refused(kind, value, path):
+    keys = json_of(kind, is_key=True)
+    for serde in (json_of(kind), keys, keys.for_store(is_key=True)):
+        with pytest.raises(ValueError, match=f"^{path}: it would be read back changed"):
+            serde.encode(value)
+
+
+def test_a_key_of_another_type_can_be_looked_up_but_not_sent():
+    keys = json_of(tuple[str, int], is_key=True)
+    assert keys.for_store(is_key=True).encode(("a", None)) == b'["a",null]'
+    with pytest.raises(ValueError, match="could not read"):
+        keys.encode(("a", None))
+
+
+def test_undeclared_json_refuses_nan():
+    with pytest.raises(ValueError, match=r"^price: JSON cannot hold nan"):
+        JSON.encode(Order(nan))
 
 
 @pytest.mark.parametrize(
@@ -91,7 +147,8 @@ def test_a_store_also_refuses_what_its_class_would_change(kind, value, path):
         (Click, Click(sizes=(1,), body=msgspec.Raw(b"[2]"))),
         (Click, Click(seen_on="2020-01-01")),
         (tuple[Decimal, int], (Decimal("NaN"), 1)),
-        (dict, {"a": nan}),
+        (dict, {"a": date.min, "b": None, "c": 2**70}),
+        (dict[str, list[str]], {1: {date.min}}),
     ],
 )
 def test_these_keep_their_bytes(kind, value):
@@ -101,6 +158,8 @@ def test_these_keep_their_bytes(kind, value):
 
 def test_a_model_chooses_its_own_json():
     assert json_of(Reading).encode(Reading(level=None)) == b'{"Level":null}'
+    public = Public(card="4111", pin=1, Name="ada")
+    assert json_of(Public).encode(public) == b'{"token":null,"more":null,"card":"*","name":"ada","inner":null}'
 
 
 @pytest.mark.parametrize(
@@ -118,6 +177,16 @@ def test_the_record_that_makes_a_nan_fails(build):
         t.send("in", "1.5", key="tea")
         with pytest.raises(StepFailed, match="price: JSON cannot hold nan"):
             t.send("in", "nan", key="tea")
+
+
+def test_a_test_cannot_send_stars_by_mistake():
+    app = App("app")
+    app.stream("in", value=Login).map(lambda login: login.token.get_secret_value()).to("out")
+    with app.test() as t:
+        with pytest.raises(ValueError, match="token: "):
+            t.send("in", Login(token="hunter2"))
+        t.send("in", {"token": "hunter2"})
+        assert t.items("out") == [(None, "hunter2")]
 
 
 def test_a_test_may_send_bad_input():

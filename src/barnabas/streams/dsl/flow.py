@@ -26,8 +26,7 @@ class WindowedKeys(Serde[Windowed[Any]]):
     """`{"key": ..., "start": ..., "end": ...}`. As in Java, only the inner key chooses the partition."""
 
     def __init__(self, inner: Serde[Any]) -> None:
-        json = json_of(Windowed, is_key=True)
-        super().__init__("windowed json", json.encode, json.decode)
+        super().__init__("windowed json", TEXT_OR_JSON.encode, json_of(Windowed).decode)
         self._inner: Final = inner
 
     def for_store(self, *, is_key: bool) -> Serde[Any]:

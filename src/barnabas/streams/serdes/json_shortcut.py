@@ -12,7 +12,9 @@ from uuid import UUID
 
 from msgspec import inspect
 
+from barnabas.client.schemas.typed.pydantic_hooks import has_validators
 from barnabas.net.real_time import real_class
+from barnabas.streams.serdes.json_models import field_types
 
 Encode: TypeAlias = Callable[[Any], bytes]
 
@@ -31,12 +33,12 @@ _MOST_NAMES: Final = 500
 _GIVE_UP: Final = "return careful(v0)"
 
 
-def with_shortcut(declared: inspect.Type, quick: Encode, careful: Encode, *, trusts_hooks: bool) -> Encode:
+def with_shortcut(declared: inspect.Type, quick: Encode, careful: Encode) -> Encode:
     """`quick` gets the values whose parts have exactly the declared classes, and `careful` the rest.
 
-    Unless it `trusts_hooks`, objects with a `__post_init__` go to `careful` too.
+    Objects with a `__post_init__` or a validator go to `careful` too.
     """
-    writer = _Writer(trusts_hooks)
+    writer = _Writer()
     lines = ["def encode(v0):", *writer.check(declared, "v0", 0), " return quick(v0)"]
     names: dict[str, Any] = {**writer.names, "quick": quick, "careful": careful}
     exec("\n".join(lines), names)
@@ -45,8 +47,7 @@ def with_shortcut(declared: inspect.Type, quick: Encode, careful: Encode, *, tru
 
 
 class _Writer:
-    def __init__(self, trusts_hooks: bool) -> None:
-        self._trusts_hooks: Final = trusts_hooks
+    def __init__(self) -> None:
         self.names: Final[dict[str, object]] = {}
 
     def check(self, declared: inspect.Type, source: str, depth: int) -> list[str]:
@@ -84,6 +85,9 @@ class _Writer:
             case inspect.StructType() | inspect.DataclassType() | inspect.NamedTupleType() if self._is_plain(declared):
                 parts = {f"{it}.{each.name}": each.type for each in declared.fields}
                 yield self._is(it, declared.cls), self._all(parts, depth)
+            case inspect.CustomType(cls=model) if _is_plain_model(model):
+                parts = {f"{it}.__dict__.get({name!r}, ...)": each for name, each in field_types(model).items()}
+                yield f"{self._is(it, model)} and not {it}.__pydantic_extra__", self._all(parts, depth)
             case inspect.TypedDictType():
                 parts = {f"{it}.get({each.name!r}, ...)": each.type for each in declared.fields}
                 yield f"type({it}) is dict and len({it}) == {len(parts)}", self._all(parts, depth)
@@ -102,7 +106,7 @@ class _Writer:
     def _is_plain(self, record: Any) -> bool:
         has_hook = hasattr(record.cls, "__post_init__") or hasattr(record.cls, "__attrs_post_init__")
         are_names = all(each.name.isidentifier() and not iskeyword(each.name) for each in record.fields)
-        return are_names and (self._trusts_hooks or not has_hook)
+        return are_names and not has_hook
 
     def _is(self, it: str, kind: Any) -> str:
         return f"type({it}) is {self._name(getattr(kind, '__origin__', kind))}"
@@ -110,6 +114,10 @@ class _Writer:
     def _name(self, constant: object) -> str:
         self.names[name := f"c{len(self.names)}"] = constant
         return name
+
+
+def _is_plain_model(kind: type) -> bool:
+    return getattr(kind, "__pydantic_complete__", False) and not has_validators(kind)
 
 
 def _indented(lines: list[str]) -> list[str]:

@@ -2,22 +2,23 @@
 
 from __future__ import annotations
 
+import re
 import struct
 from collections import deque
 from collections.abc import Callable, Iterator
 from fractions import Fraction
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, Final, TypeVar
 from uuid import UUID
 
 import msgspec
 import msgspec.inspect
 
-from barnabas.client.schemas.typed.misfit import Misfit
+from barnabas.client.schemas.typed.misfit import BAD_VALUE, Misfit
 from barnabas.net.real_time import real_class, unfrozen
 from barnabas.streams.serdes.fields import fields_of
-from barnabas.streams.serdes.json_losses import check_finite, check_kept
-from barnabas.streams.serdes.json_shortcut import with_shortcut
+from barnabas.streams.serdes.json_losses import check_finite, check_kept, is_equal, is_one_way
+from barnabas.streams.serdes.json_shortcut import Encode, with_shortcut
 from barnabas.streams.serdes.python import PYTHON
 from barnabas.streams.serdes.serde import Serde
 
@@ -58,6 +59,8 @@ def _as_json(value: Any) -> Any:
 _to_json: Final = msgspec.json.Encoder(enc_hook=_as_json).encode
 _to_builtins: Final = partial(msgspec.to_builtins, builtin_types=[msgspec.Raw], enc_hook=_as_json)
 _to_sorted_json: Final = msgspec.json.Encoder(enc_hook=_as_json, order="deterministic").encode
+_to_msgpack: Final = msgspec.msgpack.Encoder(enc_hook=_as_json).encode
+_find_nan_or_infinity: Final = re.compile(rb"\xcb[\x7f\xff][\xf0-\xff]").search
 
 
 def _is_model(kind: object) -> bool:
@@ -85,49 +88,70 @@ def _foreign_classes(part: object, seen: set[int]) -> Iterator[type]:
         yield from _foreign_classes(msgspec.structs.astuple(part), seen)
 
 
-def _to_finite_json(value: Any) -> bytes:
-    plain = _as_json(value) if hasattr(value, "model_dump") else _to_builtins(value)
-    data = _to_json(plain)
-    if data.find(b"null") >= 0:
-        check_finite(plain)
-    return data
+def _finite(write: Encode) -> Encode:
+    """JSON has null for NaN and infinity. MessagePack keeps them, and is searched much faster than the value."""
+
+    def encode(value: Any) -> bytes:
+        data = write(value)
+        try:
+            if data.find(b"null") < 0 or not _find_nan_or_infinity(_to_msgpack(value)):
+                return data
+        except OverflowError:  # an integer beyond 64 bits
+            pass
+        check_finite(_to_builtins(value))
+        return data
+
+    return encode
 
 
-def _to_readable_json(decode: Callable[[bytes], Any], is_stored: bool, value: Any) -> bytes:
-    data = _to_json(value)
-    try:
-        arrived = decode(data)
-    except msgspec.ValidationError as error:
-        _to_finite_json(value)
-        raise Misfit(f"the declared type could not read it back: {error}") from error
-    if arrived != value:
-        _to_finite_json(value)
-        if is_stored:
-            check_kept(value, arrived, _to_json)
-    return data
+_to_finite_json: Final = _finite(_to_json)
+_to_finite_key: Final = _finite(_to_sorted_json)
 
 
 class _CheckedJson(Serde[T]):
-    """A topic's JSON must hold the whole value and fit the type. Its readers may have other classes.
+    """Writes only what the declared type reads back."""
 
-    A store is read by this type alone, so there the value must also come back.
-    """
-
-    def __init__(self, kind: type[T], decode: Callable[[bytes], T], *, is_stored: bool) -> None:
-        declared, careful = msgspec.inspect.type_info(kind), partial(_to_readable_json, decode, is_stored)
-        super().__init__("json", with_shortcut(declared, _to_json, careful, trusts_hooks=not is_stored), decode)
-        self._fields = fields_of(kind)
-        self._stored: Final[Serde[T]] = self if is_stored else _CheckedJson(kind, decode, is_stored=True)
+    def __init__(self, declared: msgspec.inspect.Type, write: Encode, decode: Callable[[bytes], T]) -> None:
+        super().__init__("json", with_shortcut(declared, write, self._read_back), decode)
+        self._declared: Final = declared
+        self._write: Final = write
 
     def for_store(self, *, is_key: bool) -> Serde[Any]:
-        return unchecked(self) if is_key else self._stored
+        return self._for_look_ups if is_key else self
+
+    def encode_test_input(self, value: Any) -> bytes:
+        """It may be bad on purpose, but an object of the declared class must not turn into another."""
+        is_declared = type(value) is getattr(self._declared, "cls", None)
+        return self._for_look_ups.encode(value) if is_declared else self._write(value)
+
+    @cached_property
+    def _for_look_ups(self) -> Serde[T]:
+        """A look-up may ask for a key that no record could have."""
+        careful = partial(self._read_back, must_fit=False)
+        serde = Serde("json", with_shortcut(self._declared, self._write, careful), self.decode)
+        serde._fields = self._fields
+        return serde
+
+    def _read_back(self, value: Any, *, must_fit: bool = True) -> bytes:
+        data = self._write(value)
+        try:
+            arrived = self.decode(data)
+        except (msgspec.ValidationError, *BAD_VALUE) as error:
+            _to_finite_json(value)
+            if is_one_way(value) or not must_fit:
+                return data
+            raise Misfit(f"the declared type could not read it back: {error}") from error
+        if not is_equal(value, arrived):
+            _to_finite_json(value)
+            check_kept(value, arrived, [self._declared])
+        return data
 
 
-class _ModelsAsJson(Serde[T]):
+class _ModelsAsJson(_CheckedJson[T]):
     """A model's JSON may not lead back to it: it hides secrets and excluded fields, and validators would run twice."""
 
     def for_store(self, *, is_key: bool) -> Serde[Any]:
-        return self if is_key else PYTHON
+        return self._for_look_ups if is_key else PYTHON
 
 
 def json_of(kind: type[T], *, is_key: bool = False) -> Serde[T]:
@@ -141,19 +165,17 @@ def json_of(kind: type[T], *, is_key: bool = False) -> Serde[T]:
         raise TypeError(f"JSON cannot be read as the class {unknown[0]}: make it a dataclass, or give a Serde")
     decode = getattr(kind, "model_validate_json", None) or msgspec.json.Decoder(kind, dec_hook=_from_json).decode
     serde: Serde[T]
-    if foreign:
-        serde = _ModelsAsJson("json", _to_sorted_json if is_key else _to_finite_json, decode)
-    elif is_key or declared in _UNTYPED:  # a look-up may ask for a key that no record could have
-        serde = Serde("json", _to_sorted_json if is_key else _to_json, decode)
+    if declared in _UNTYPED:
+        serde = Serde("json", _to_finite_key if is_key else _to_finite_json, decode)
     else:
-        return _CheckedJson(kind, decode, is_stored=False)
+        serde = (_ModelsAsJson if foreign else _CheckedJson)(declared, _to_sorted_json if is_key else _to_json, decode)
     serde._fields = fields_of(kind)
     return serde
 
 
 def unchecked(serde: Serde[T]) -> Serde[T]:
     """The same format, but it also writes values that do not fit the declared type."""
-    return Serde(serde.name, _to_json, serde.decode) if isinstance(serde, _CheckedJson) else serde
+    return Serde(serde.name, serde.encode_test_input, serde.decode) if isinstance(serde, _CheckedJson) else serde
 
 
 def _uuid_as_text(value: UUID) -> bytes:
@@ -167,7 +189,7 @@ def _to_text_or_json(value: Any) -> bytes:
         return value.encode()
     if isinstance(value, UUID):
         return _uuid_as_text(value)
-    return value if isinstance(value, bytes) else _to_sorted_json(value)
+    return value if isinstance(value, bytes) else _to_finite_key(value)
 
 
 TEXT: Final[Serde[str]] = Serde("text", str.encode, bytes.decode)
@@ -176,7 +198,7 @@ INTEGER: Final[Serde[int]] = _number("integer", ">i")
 LONG: Final[Serde[int]] = _number("long", ">q")
 DOUBLE: Final[Serde[float]] = _number("double", ">d")
 UUID_TEXT: Final[Serde[UUID]] = Serde("uuid", _uuid_as_text, lambda data: UUID(data.decode()))
-JSON: Final[Serde[Any]] = Serde("json", _to_json, msgspec.json.decode)
+JSON: Final[Serde[Any]] = Serde("json", _to_finite_json, msgspec.json.decode)
 """Writes whatever JSON can hold, and reads it as dicts and lists."""
 TEXT_OR_JSON: Final[Serde[Any]] = Serde("text or json", _to_text_or_json, bytes.decode)
 """For output keys of no declared type. Text, UUIDs and bytes are written bare, and the rest as JSON. It reads text."""
