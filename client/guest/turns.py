@@ -21,6 +21,8 @@ from typing import Any, Final, Protocol
 import sniffio
 import trio
 
+from barnabas.net.real_time import is_frozen
+
 _log: Final = logging.getLogger("barnabas.client")
 _TURNS_IN_A_ROW: Final = 8
 """After this many turns of trio, asyncio's tasks and the sockets get theirs."""
@@ -57,13 +59,14 @@ def hooks_kept() -> Iterator[None]:
 
 def best_turns(first_turn: Callable[[], object], ended: Callable[[BaseException | None], None]) -> Turns:
     """The turns for a guest run that has just started. `ended` stands in for its `done_callback`."""
-    try:
-        return LoopTurns(first_turn, ended)
-    except AttributeError as error:
-        _log.debug("trio waits for I/O in a thread, which is slower: %s", error)
-        turns = ThreadTurns()
-        turns.soon(first_turn)
-        return turns
+    if not is_frozen():  # or else the loop's alarms would never ring
+        try:
+            return LoopTurns(first_turn, ended)
+        except AttributeError as error:
+            _log.debug("trio waits for I/O in a thread, which is slower: %s", error)
+    turns = ThreadTurns()
+    turns.soon(first_turn)
+    return turns
 
 
 class ThreadTurns:

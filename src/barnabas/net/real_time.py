@@ -15,6 +15,11 @@ def monotonic() -> float:
     return getattr(sys.modules.get("freezegun.api"), "real_monotonic", time.monotonic)()
 
 
+def is_frozen() -> bool:
+    """Whether freezegun has replaced the clock that event loops use."""
+    return time.monotonic is getattr(sys.modules.get("freezegun.api"), "fake_monotonic", None)
+
+
 def wall() -> float:
     """As `time.time`."""
     hatch = getattr(sys.modules.get("time_machine"), "escape_hatch", None)

@@ -65,14 +65,15 @@ def test_retention_spares_the_records_of_a_test_in_the_past():
         assert running.values("orders") == []
 
 
-def test_the_asyncio_client_under_freezegun(barnabas):
+@pytest.mark.parametrize("real_asyncio", [True, False])
+def test_the_asyncio_client_under_freezegun(barnabas, real_asyncio):
     async def main():
         async with aio.Producer(barnabas.bootstrap) as producer:
             barnabas.fail("Produce", error="NOT_LEADER_OR_FOLLOWER")  # the retry needs a timer
             await producer.send("orders", b"a book")
             return await barnabas.wait_for_records_async("orders", timeout=SECONDS)
 
-    with freezegun.freeze_time(PAST, real_asyncio=True):
+    with freezegun.freeze_time(PAST, real_asyncio=real_asyncio):
         assert len(asyncio.run(main())) == 1
 
 
