@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import Awaitable
 from functools import partial
 from typing import ClassVar, Final, Self
 
 from barnabas.client.admin.admin import Admin as TrioAdmin
 from barnabas.client.aio.asyncio_client import AsyncioClient, Startable
+from barnabas.client.callers import producers
 from barnabas.client.callers.frames import Loop
+from barnabas.client.callers.paths import trail_of
 from barnabas.client.cluster import Cluster as TrioCluster
 from barnabas.client.consumer.consumer import Consumer as TrioConsumer
 from barnabas.client.consumer.hands import Hand
@@ -46,6 +49,7 @@ class Producer(AsyncioClient, Startable, producer.Producer[producer.K, producer.
     async def __aenter__(self) -> Self:
         """Each record reads the clock before it joins a batch. That is the place to refuse a call from another loop."""
         await super().__aenter__()
+        producers.ASYNC.add(self._delivers)
         block, clock = self._block, self._now
         assert block is not None
 
@@ -89,7 +93,7 @@ class Consumer(AsyncioClient, Startable, TrioConsumer[K, V], in_callers_task=_RE
         return super()._checkpoint() if in_trio() else asyncio.sleep(0)
 
     def _before_closing(self, error: BaseException | None) -> None:
-        self._stop_reading(asyncio.current_task(), error)
+        self._stop_reading(asyncio.current_task(), trail_of(sys._getframe()), error)
 
 
 class GroupMembership(AsyncioClient, Startable, TrioMembership):

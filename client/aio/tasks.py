@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from barnabas.client.callers.caller import Caller
 from barnabas.client.callers.frames import End
+from barnabas.client.callers.paths import Trail, trail_of
 from barnabas.client.columns import Columns
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord
@@ -51,6 +52,14 @@ class AsyncioTask(Caller):
             self._is_logged = True  # asyncio will not log the error any more
             _log.warning("a task that read records has failed", exc_info=error)
         return True
+
+    def trail(self) -> Trail:
+        outer: Trail = ()
+        for starter in reversed(self._tasks[1:]):
+            waiting: Any = starter.get_coro()
+            while (frame := getattr(waiting, "cr_frame", None)) is not None:
+                outer, waiting = trail_of(frame) + outer, waiting.cr_await
+        return super().trail() + outer
 
     def is_in_doubt(self) -> bool:
         """If a task has returned records, nobody knows who works on them."""

@@ -10,6 +10,7 @@ from typing import Any, Final, Generic, TypeVar
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
 from barnabas.client.callers.caller import this_thread
 from barnabas.client.callers.frames import End, Loop
+from barnabas.client.callers.paths import trail_of
 from barnabas.client.consumer.consumer import Consumer
 from barnabas.client.consumer.hands import Hand
 from barnabas.client.consumer.loops import Watched
@@ -25,6 +26,7 @@ Record = ConsumerRecord[Any, Any]
 def take(thread: ClientThread[Inner], ask: Callable[[Inner], Awaitable[T]]) -> T:
     """Make a call that reads. If the caller is interrupted too late to cancel it, its records are read again."""
     taken: list[Hand] = []
+    trail = trail_of(sys._getframe(1))
 
     async def call(consumer: Inner) -> T:
         hands, key = consumer._reading.hands.by_caller, consumer._caller().key
@@ -33,6 +35,7 @@ def take(thread: ClientThread[Inner], ask: Callable[[Inner], Awaitable[T]]) -> T
             return await ask(consumer)
         finally:
             if (hand := hands.get(key)) is not None and hand is not before:
+                hand.trail = trail
                 taken.append(hand)
 
     try:
@@ -59,6 +62,8 @@ def next_record(thread: ClientThread[Inner], loop: Loop | None) -> tuple[Record,
             hand = take(thread, find)
         except StopAsyncIteration:
             raise StopIteration from None
+        if loop is None or loop.is_in_generator:
+            hand.trail = trail_of(sys._getframe(1))
         try:
             with thread.turn:
                 if (record := reading.take_record(hand)) is not None:

@@ -105,6 +105,10 @@ class Outbox:
                 self._soon(self._wake)
                 self._room.wait()
 
+    @property
+    def has_refusal(self) -> bool:
+        return self._refused is not None
+
     def check(self) -> None:
         """Raise the error of a refused record, once."""
         refused, self._refused = self._refused, None

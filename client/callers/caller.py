@@ -7,15 +7,16 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
+from math import inf
 from types import FrameType
 from typing import Any, Final, TypeVar
 
 import trio
 
 from barnabas.client.callers.frames import End, end_of_function
+from barnabas.client.callers.paths import RUNNERS, Trail, trail_of
 
 T = TypeVar("T")
-_POOLS: Final = frozenset({"threading", "concurrent", "multiprocessing", "trio", "anyio", "outcome"})
 _acting: Final[ContextVar[tuple[trio.lowlevel.Task, Caller] | None]] = ContextVar("caller", default=None)
 
 
@@ -28,6 +29,14 @@ class Caller(ABC):
     @abstractmethod
     def end(self) -> End:
         """NOT_YET, WELL or FAILED."""
+
+    def trail(self) -> Trail:
+        """Where it reads now."""
+        return trail_of(sys._getframe(1))
+
+    def timeouts(self) -> list[trio.CancelScope]:
+        """The scopes around it now that can end its work without an error."""
+        return []
 
     def is_in_doubt(self) -> bool:
         """Whether its records may be unfinished although it has not failed."""
@@ -47,6 +56,14 @@ class TrioTask(Caller):
 
     def end(self) -> End:
         return End.NOT_YET if self._task.coro.cr_frame is not None else end_of_function(self._frame)
+
+    def timeouts(self) -> list[trio.CancelScope]:
+        found, status = [], getattr(self._task, "_cancel_status", None)
+        while (scope := getattr(status, "_scope", None)) is not None:
+            if scope.deadline < inf:
+                found.append(scope)
+            status = getattr(status, "parent", None)
+        return found
 
     def principals(self) -> list[object]:
         found = [self._task]
@@ -71,7 +88,7 @@ class _ThreadJob(Caller):
         self._thread: Final = threading.get_ident()
         outermost_first = reversed(_stack(sys._getframe(1)))  # a cycle with this frame would keep loops alive
         self.key = self._frame = next(
-            each for each in outermost_first if each.f_globals.get("__name__", "").partition(".")[0] not in _POOLS
+            each for each in outermost_first if each.f_globals.get("__name__", "").partition(".")[0] not in RUNNERS
         )
 
     def end(self) -> End:

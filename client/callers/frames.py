@@ -6,15 +6,17 @@ Python gives an iterator no word of that. But it drops the iterator at once, and
 
 from __future__ import annotations
 
+import gc
 from enum import Enum, auto
 from opcode import opname
-from types import FrameType
+from types import FrameType, TracebackType
 from typing import Final
 
 _ASKING: Final = frozenset({"FOR_ITER", "GET_AITER"})
-_LEAVING: Final = frozenset({"POP_TOP", "POP_ITER", "FOR_ITER", "END_FOR", "END_ASYNC_FOR"})
-_RETURNING: Final = frozenset({"RETURN_VALUE", "RETURN_CONST"})
-_GENERATORS: Final = 0x20 | 0x200
+_LEAVING: Final = frozenset({"POP_TOP", "POP_ITER", "END_FOR"})
+_CALLING: Final = frozenset({"map", "filter", "starmap", "filterfalse", "takewhile", "dropwhile", "groupby"})
+RETURNING: Final = frozenset({"RETURN_VALUE", "RETURN_CONST"})
+GENERATORS: Final = 0x20 | 0x200
 """The flags of plain and async generators."""
 
 
@@ -32,9 +34,16 @@ def _instruction(frame: FrameType, back: int = 0) -> str:
     return opname[frame.f_code.co_code[frame.f_lasti - 2 * back]]
 
 
+def _has_failed_in_head(frame: FrameType) -> bool:
+    """For `for x in map(parse, consumer)`. Only a traceback shows it, and the search for one is slow."""
+    return not _CALLING.isdisjoint(frame.f_code.co_names) and any(
+        isinstance(each, TracebackType) and each.tb_lasti == frame.f_lasti for each in gc.get_referrers(frame)
+    )
+
+
 def end_of_function(frame: FrameType) -> End:
     """For a frame that runs no more."""
-    return End.WELL if _instruction(frame) in _RETURNING else End.FAILED
+    return End.WELL if _instruction(frame) in RETURNING else End.FAILED
 
 
 class Loop:
@@ -54,16 +63,22 @@ class Loop:
         """None unless a `for` statement in this frame is using the iterator now."""
         return Loop(frame) if _instruction(frame) in _ASKING else None
 
+    @property
+    def is_in_generator(self) -> bool:
+        return self._code is not None and bool(self._code.co_flags & GENERATORS)
+
     def repeats(self, other: Loop | None) -> bool:
-        """Whether the other loop's statement has begun again. That loop is over, even if its iterator is alive."""
+        """Whether the other loop's statement has begun again."""
         is_same = other is not None and other is not self and (self._code, self._at) == (other._code, other._at)
-        return is_same and self._code is not None and not self._code.co_flags & _GENERATORS
+        return is_same and self._code is not None
 
     def dropped_in(self, frame: FrameType | None) -> None:
         """This frame drops the iterator. That says nothing if it is another function's, or a closing generator's."""
         if self.end is not End.NOT_YET or frame is None or frame.f_code is not self._code:
             return
-        if _instruction(frame) in _LEAVING:
+        if frame.f_lasti == self._at:
+            self.end = End.FAILED if _has_failed_in_head(frame) else End.WELL
+        elif _instruction(frame) in _LEAVING:
             self.end = End.PASSED_ON if _instruction(frame, back=1) == "SWAP" else End.WELL
-        elif not (frame.f_code.co_flags & _GENERATORS and _instruction(frame) in ("YIELD_VALUE", "RESUME")):
+        elif not (self.is_in_generator and _instruction(frame) in ("YIELD_VALUE", "RESUME")):
             self.end = End.FAILED

@@ -6,7 +6,6 @@ here lets the producers deliver first. The program runs on meanwhile, so its con
 
 from __future__ import annotations
 
-import logging
 import os
 import signal
 import threading
@@ -18,12 +17,12 @@ from typing import Any, Final
 
 import trio
 
-from barnabas.client.errors import ClientClosed
+from barnabas.client.errors import ClientClosed, ClientError
 
-_log: Final = logging.getLogger("barnabas.client")
 GRACE: Final = 5.0
 """The seconds that a producer has to deliver when its program stops."""
 _flushes: Final[list[Callable[[], object]]] = []
+_losses: Final[list[object]] = []
 _is_terminating = False
 
 
@@ -63,31 +62,47 @@ def _on_sigterm(number: int, frame: FrameType | None) -> None:
     global _is_terminating
     if _restore_default():  # otherwise the program's own handler has called the one before it
         _is_terminating = True
-        threading.Thread(target=_deliver_and_end, name="barnabas-sigterm").start()
-
-
-def _deliver_and_end() -> None:
-    def deliver(flush: Callable[[], object]) -> None:
-        with suppress(ClientClosed, trio.RunFinishedError, trio.Cancelled):  # it has closed, and reports for itself
-            flush()
-
-    try:
-        threads = [threading.Thread(target=deliver, args=(flush,), daemon=True) for flush in _flushes.copy()]
-        deadline = time.monotonic() + GRACE
+        # Python 3.12 starts no thread once the main one has ended, so all of them start here.
+        threads = [threading.Thread(target=_deliver, args=(flush,), daemon=True) for flush in _flushes.copy()]
         for thread in threads:
             thread.start()
-        for thread in threads:
-            thread.join(deadline - time.monotonic())
-        if any(thread.is_alive() for thread in threads):
-            _log.critical("SIGTERM ends the program, and its producers have not delivered all records")
-    finally:
-        os.kill(os.getpid(), signal.SIGTERM)
+        threading.Thread(target=_end_after, args=(threads,), name="barnabas-sigterm").start()
+
+
+def note_loss(why: object) -> None:
+    """A record has failed. After SIGTERM the program may not live to look at its receipt."""
+    if _is_terminating:
+        _losses.append(why)
+
+
+def _deliver(flush: Callable[[], object]) -> None:
+    try:
+        with suppress(ClientClosed, trio.RunFinishedError, trio.Cancelled):  # it has closed, and noted its losses
+            flush()
+    except (ClientError, TypeError, ValueError) as refusal:
+        note_loss(refusal)
+
+
+def _end_after(threads: list[threading.Thread]) -> None:
+    deadline = time.monotonic() + GRACE
+    for thread in threads:
+        thread.join(deadline - time.monotonic())
+    if any(thread.is_alive() for thread in threads):
+        note_loss(f"a producer has not finished within {GRACE:g} s")
+    if _losses:
+        with suppress(OSError):
+            os.write(
+                2, f"RecordsDropped: SIGTERM ends the program with unacknowledged records: {_losses[0]}\n".encode()
+            )
+        os._exit(1)  # systemd counts death by SIGTERM as a success
+    os.kill(os.getpid(), signal.SIGTERM)
 
 
 def _after_fork() -> None:
     global _is_terminating
     _is_terminating = False
     _flushes.clear()
+    _losses.clear()
     _restore_default()
 
 

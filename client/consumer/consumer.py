@@ -18,6 +18,8 @@ import trio
 
 from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.background import Background
+from barnabas.client.callers import producers
+from barnabas.client.callers.paths import Trail, trail_of
 from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.consumer.committing import Committing
 from barnabas.client.consumer.current_batch import BatchInHand
@@ -145,7 +147,7 @@ class Consumer(
         self._task = trio.lowlevel.current_task
         self._was_opened = False
         self._handled_at_open: BaseException | None = None
-        self._commits_at_close = True
+        self._commits_at_close = enable_auto_commit and group is not None
         self._find_spans: Final = partial(spans_for, tracing, self.cluster.client_id, group)
         self._warns_of_auto_commit = enable_auto_commit and group is not None
         self._read_committed = isolation_level == "read_committed"
@@ -199,13 +201,13 @@ class Consumer(
         """For a service that commits offsets of its own: a rebalance need not wait for the records that it has read."""
         self._reading.hands.keep_only(())
 
-    def _stop_reading(self, closer: object, error: BaseException | None) -> None:
+    def _stop_reading(self, closer: object, trail: Trail, error: BaseException | None) -> None:
         """The first step of closing. `closer` is the caller's key, and `error` may also be one that it is handling."""
         if self._reading.is_open:
             if error is None or error is self._handled_at_open:
-                self._reading.hands.close(closer)
+                self._reading.hands.close(closer, trail)
             else:
-                self._commits_at_close = not RecordsDropped.is_reported_by(error)
+                self._commits_at_close &= not RecordsDropped.is_reported_by(error)
             self._reading.close()
 
     def _make_membership(self, **settings: Any) -> Membership:
@@ -236,9 +238,11 @@ class Consumer(
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None
     ) -> bool | None:
-        self._stop_reading(self._caller().key, error or sys.exception())
+        self._stop_reading(self._caller().key, trail_of(sys._getframe()), error or sys.exception())
         try:
             if self._membership is not None:
+                for delivers in producers.ASYNC.all() if self._commits_at_close else ():
+                    self._commits_at_close &= await delivers(producers.patience_after(error))
                 await self._membership.close(commits=self._commits_at_close)
         finally:
             self._fetch_task.end_sessions()

@@ -160,6 +160,7 @@ class BatchInHand(Generic[K, V]):
             self._current = rest if rest.needs_look_up else None
         else:
             hand.offset, hand.raw = record.offset, self.deserializer.last_bytes
+            hand.first_offset = record.offset
             self.handed_out.add(place)
         return record
 

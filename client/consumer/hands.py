@@ -4,7 +4,7 @@ Each task or thread has one hand, with the record, the list or the columns that 
 
     its caller...                          the records are...
     asks for more                          finished
-    closes the consumer without an error   finished, unless its loop has not ended
+    closes the consumer without an error   finished, unless its loop has not ended or it has caught an exception
     leaves its loop with `break`, returns  finished when anybody asks for more, commits, or closes without an error
     fails, or its loop does                read again
 """
@@ -14,8 +14,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import Any, Final
 
+import trio
+
 from barnabas.client.callers.caller import Caller
 from barnabas.client.callers.frames import End, Loop
+from barnabas.client.callers.paths import Caught, Trail, caught_between, only_fails
 from barnabas.client.consumer.schedule import Schedule
 from barnabas.client.positions import Place
 
@@ -23,9 +26,24 @@ from barnabas.client.positions import Place
 class Hand:
     """The records of one call, or the last of the single records from one batch."""
 
-    __slots__ = ("attempt", "batch", "caller", "firsts", "has_error", "known_end", "loop", "offset", "place", "raw")
+    __slots__ = (
+        "attempt",
+        "batch",
+        "caller",
+        "first_offset",
+        "firsts",
+        "follows",
+        "has_error",
+        "known_end",
+        "loop",
+        "offset",
+        "place",
+        "raw",
+        "timeouts",
+        "trail",
+    )
 
-    def __init__(self, caller: Caller, loop: Loop | None) -> None:
+    def __init__(self, caller: Caller, loop: Loop | None, *, follows: bool = False) -> None:
         self.caller: Final = caller
         self.loop = loop
         self.firsts: Final[dict[Place, int]] = {}
@@ -41,6 +59,11 @@ class Hand:
         """Whether the record came as an UndecodableRecord. It would only fail again."""
         self.known_end: End | None = None
         self.attempt = 0
+        self.follows: Final = follows
+        """Whether earlier records of the consumer are finished."""
+        self.first_offset = 0
+        self.trail: Trail = caller.trail() if loop is None or loop.is_in_generator else ()
+        self.timeouts: Final[Collection[trio.CancelScope]] = caller.timeouts() if self.trail else ()
 
     def starts(self) -> dict[Place, int]:
         return self.firsts if self.place is None else {self.place: self.offset}
@@ -50,7 +73,19 @@ class Hand:
         of_caller, of_loop = self.caller.end(), None if self.loop is None else self.loop.end
         if self.known_end is not None or of_loop is End.FAILED:
             return self.known_end or End.FAILED
+        if of_caller is End.WELL and self.loop is None and self.is_cut_short(()):
+            return End.FAILED
         return End.WELL if of_loop is End.WELL and of_caller is End.NOT_YET else of_caller
+
+    def is_cut_short(self, now: Trail) -> bool:
+        """Whether the work may be unfinished, although the caller has come to this point without an error."""
+        if self.loop is not None:
+            return self.is_in_loop and not (self.loop.is_in_generator and caught_between(self.trail, now) is Caught.NO)
+        if self.has_error or self.known_end is End.WELL:
+            return False
+        # Mere doubt must not hold the first records back, or a program that reads once would never advance.
+        enough = Caught.LIKELY if self.follows or self.offset > self.first_offset else Caught.SURELY
+        return any(each.cancelled_caught for each in self.timeouts) or caught_between(self.trail, now) >= enough
 
     @property
     def is_in_loop(self) -> bool:
@@ -66,15 +101,18 @@ class Hands:
         self.schedule: Schedule | None = None
         """It has the records of `run`."""
         self._failed: list[tuple[Place, int]] = []
+        self._has_advanced = False
 
     def ask(self, caller: Caller, loop: Loop | None) -> Hand:
         """This caller asks for more. Returns its new hand, which counts from `hold` on."""
         if (last := self.by_caller.get(caller.key)) is not None:
             is_abandoned = loop is not last.loop and last.is_in_loop and loop is not None and loop.repeats(last.loop)
+            if is_abandoned and loop is not None and loop.is_in_generator:
+                is_abandoned = only_fails(last.trail)
             self._let_go(last, End.FAILED if is_abandoned else last.end())
             if loop is None and last.is_in_loop:
                 loop = last.loop
-        return Hand(caller, loop)
+        return Hand(caller, loop, follows=self._has_advanced)
 
     def hold(self, hand: Hand) -> None:
         self.by_caller[hand.caller.key] = hand
@@ -88,6 +126,8 @@ class Hands:
     def _let_go(self, hand: Hand, end: End) -> None:
         if end is End.FAILED and not hand.has_error:
             self._failed += hand.starts().items()
+        else:
+            self._has_advanced = True
         self.release(hand)
 
     def sweep(self) -> list[tuple[Place, int]]:
@@ -108,11 +148,12 @@ class Hands:
             if (end := hand.end()) is End.WELL or (end is End.NOT_YET and key in keys)
         ]
 
-    def close(self, key: object) -> None:
+    def close(self, key: object, trail: Trail) -> None:
         """The caller with this key closes the consumer without an error."""
         for hand in list(self.by_caller.values()):
             is_done = (end := hand.end()) is End.WELL or (end is End.NOT_YET and hand.caller.key is key)
-            if is_done and not hand.is_in_loop and not hand.caller.is_in_doubt():
+            now = trail if hand.caller.key is key else ()
+            if is_done and not hand.is_cut_short(now) and not hand.caller.is_in_doubt():
                 self.release(hand)
 
     def starts(self, but: Collection[Hand] = ()) -> Iterator[tuple[Place, int]]:

@@ -36,7 +36,8 @@ class Closing:
             return inf
         if self._is_transactional or (self._is_supervised and not isinstance(error, Exception)):
             return 0.0
-        return signals.GRACE
+        is_second_ctrl_c = isinstance(error, KeyboardInterrupt) and isinstance(error.__context__, KeyboardInterrupt)
+        return 0.0 if is_second_ctrl_c else signals.GRACE
 
     async def deliver(self, error: BaseException | None, flush: Callable[[], Awaitable[None]]) -> None:
         patience = self.patience_after(error)
@@ -56,8 +57,10 @@ class Closing:
     def end(self, error: BaseException | None) -> None:
         """Raises RecordsDropped if neither a receipt nor the block's own error can tell the program."""
         self._sender.fail_all("the producer was closed before the record was acknowledged")
-        is_unnoticed = self._sender.losses.closed() or self.not_accepted
-        if not (count := self._batcher.lost_records - self._lost_before + self.not_accepted):
+        losses = self._sender.losses
+        others, losses.to_report = self.not_accepted + losses.to_report, 0
+        is_unnoticed = losses.closed() or others
+        if not (count := self._batcher.lost_records - self._lost_before + others):
             return
         dropped = RecordsDropped(count, self._batcher.last_loss or "it had not accepted them yet")
         _log.warning("%s", dropped)

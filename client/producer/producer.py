@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
 from math import inf
@@ -15,6 +15,7 @@ from msgspec.structs import asdict
 
 from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.background import Background
+from barnabas.client.callers import producers
 from barnabas.client.callers.signals import flushed_at_sigterm
 from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.errors import ClientClosed, ConfigurationError
@@ -154,6 +155,7 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             self._transactions = Transactions(self.cluster, self._batcher, transactional_id, transaction_timeout)
         self._sender = Sender(self.cluster, self._batcher, self._acks, self._transactions)
         self._closing: Closing | None = None
+        self._token: trio.lowlevel.TrioToken | None = None
         self._yield_at = inf
         self._begun = 0
         self._partitioner: Final = Partitioner(partitioner, StickyPartitioner(batch_size, self.cluster.rng.choice))
@@ -170,8 +172,10 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             await self._stack.enter_async_context(self.cluster)
         nursery = await self._stack.enter_async_context(Background())
         if self._transactions is None and not self._is_supervised:
-            flush = partial(trio.from_thread.run, self.flush, trio_token=trio.lowlevel.current_trio_token())
+            self._token = trio.lowlevel.current_trio_token()
+            flush = partial(trio.from_thread.run, self.flush, trio_token=self._token)
             self._stack.enter_context(flushed_at_sigterm(flush))
+            producers.ASYNC.add(self._delivers)
         self._stack.push_async_exit(self._close)
         nursery.start_soon(self._sender.run, nursery)
         self._now = trio.lowlevel.current_clock().current_time  # called for each record, so skip trio's lookup
@@ -388,6 +392,22 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             buffered_bytes=self._batcher.buffered,
             **asdict(self._batcher.counts),
         )
+
+    async def _delivers(self, seconds: float, first: Callable[[], Awaitable[None]] | None = None) -> bool:
+        """See `producers.Delivers`. The producer's own close reports the records that fail here."""
+        if not self._open or self._token is not trio.lowlevel.current_trio_token():
+            return True
+        losses = self._sender.losses
+        lost_before, unnoticed_before = self._batcher.lost_records, losses.unnoticed
+        with trio.move_on_after(seconds, shield=True) as patience:
+            if first is not None:
+                await first()
+            if self._sender.ended:
+                await self.flush()
+        lost = self._batcher.lost_records - lost_before
+        if losses.unnoticed > unnoticed_before:
+            losses.to_report += lost
+        return not lost and not patience.cancelled_caught
 
     def _begin_closing(self) -> Closing:
         self._closing = Closing(

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Final, Protocol
 from weakref import WeakKeyDictionary, finalize
 
+from barnabas.client.callers.signals import note_loss
 from barnabas.client.errors import ClientError
 from barnabas.client.producer.producer_batch import Batch, InPieces, Written
 
@@ -91,6 +92,10 @@ class UnnoticedLosses:
 
     def __init__(self) -> None:
         self._warned: Final[set[tuple[str, int]]] = set()
+        self.unnoticed = 0
+        """A count of batches."""
+        self.to_report = 0
+        """Records that failed unnoticed while a consumer closed."""
         self.is_closing = False
         self._is_unnoticed_at_close = False
 
@@ -104,7 +109,9 @@ class UnnoticedLosses:
         place = (batch.topic, batch.partition)
         if (error := _first_error(batch)) is None:
             self._warned.discard(place)
-        elif not self.is_closing:
+            return
+        note_loss(error)
+        if not self.is_closing:
             _warnings[ended] = finalize(ended, self._warn, place, str(error))
         elif batch.given_up < batch.count:
             _warnings[ended] = finalize(ended, self._note_at_close)
@@ -113,6 +120,7 @@ class UnnoticedLosses:
         self._is_unnoticed_at_close |= self.is_closing
 
     def _warn(self, place: tuple[str, int], why: str) -> None:
+        self.unnoticed += 1
         if place not in self._warned:
             self._warned.add(place)
             _log.warning("records were not written, and the program did not check their receipts: %s", why)

@@ -1,15 +1,20 @@
 """Endings that differ between the kinds of client."""
 
 import asyncio
+import operator
+import re
 import signal
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from itertools import islice
+from textwrap import indent
 
 import pytest
+import trio
 
+from barnabas import client
 from barnabas.client import RecordsDropped, aio, blocking
 from barnabas.testing import embedded
 from tests.support.client import kinds
@@ -107,7 +112,12 @@ async def in_group(call):
         tasks.create_task(call)
 
 
-@pytest.mark.parametrize("through", [asyncio.shield, asyncio.gather, asyncio.ensure_future, in_group])
+async def in_wait(call):
+    await asyncio.wait([task := asyncio.create_task(call)])
+    task.result()
+
+
+@pytest.mark.parametrize("through", [asyncio.shield, asyncio.gather, asyncio.ensure_future, in_group, in_wait])
 def test_a_transaction_covers_the_records_of_the_task_that_waits_for_it(bootstrap, topic, through):
     async def main():
         async with (
@@ -133,3 +143,89 @@ def test_tools_for_iterators_and_pools_of_threads_repeat_no_record(bootstrap, to
             break
     assert [record.offset for record in records] == list(range(8))
     assert committed(bootstrap, topic) == 8
+
+
+def run_text(kind, text, **names):
+    text = f"async def main():\n{indent(text, ' ')}"
+    names |= {"clients": {"trio": client, "asyncio": aio, "blocking": blocking}[kind], "suppress": suppress}
+    exec(re.sub(r"async |await |\ba(?=next)", "", text) if kind == "blocking" else text, names)
+    {"trio": trio.run, "asyncio": lambda main: asyncio.run(main()), "blocking": operator.call}[kind](names["main"])
+
+
+def work(got):
+    if (got[0] if isinstance(got, list) else got).offset == 2:
+        raise KeyError
+    return True
+
+
+GENERATOR = "async def records():\n async for each in consumer: yield each\nkept = records()\n"
+READERS = {
+    "try:\n while True: work(await consumer.read(1, 99))\nexcept KeyError: pass": 2,
+    "try:\n while work(await anext(consumer)): pass\nexcept KeyError: pass": 2,
+    "with suppress(KeyboardInterrupt):\n await consumer.next_columns()\n raise KeyboardInterrupt": 0,
+    "async def loop():\n while True: work(await anext(consumer))\nwith suppress(KeyError): await loop()": 2,
+    "try: work(await consumer.next_batch())\nexcept KeyError: pass": 9,
+    "try:\n while not work(await consumer.next_batch()): pass\nexcept KeyError: pass": 9,
+    "for _ in range(3):\n try: work(await anext(consumer))\n except KeyError: pass": 3,
+    "with suppress():\n for _ in range(2): work(await anext(consumer))": 2,
+    "try:\n for _ in range(2): work(await anext(consumer))\nfinally: str()": 2,
+    GENERATOR + "async for got in kept: break": 1,
+    GENERATOR + "with suppress(KeyError):\n async for got in kept: work(got)": 2,
+    GENERATOR + "for _ in range(2):\n with suppress(KeyError):\n  async for got in records(): {}[0]": 0,
+    GENERATOR + "for _ in range(2):\n async for got in records():\n  if work(got): break": 2,
+}
+
+
+@pytest.mark.filterwarnings("ignore:Async generator:ResourceWarning")
+@pytest.mark.parametrize("kind", kinds.KINDS)
+@pytest.mark.parametrize("text", READERS)
+def test_an_ordinary_close_commits_the_last_read_unless_an_error_was_caught(bootstrap, topic, kind, text):
+    program = f"async with member(clients, *where) as consumer:\n{indent(text, ' ')}"
+    run_text(kind, program, member=member, where=(bootstrap, topic), work=work)
+    assert committed(bootstrap, topic) == READERS[text]
+
+
+@pytest.mark.parametrize("count", [2, None])
+def test_a_read_in_wait_for_belongs_to_the_task_that_waits(bootstrap, topic, count):
+    async def main():
+        async with member(aio, bootstrap, topic) as consumer:
+            for _ in range(count or 0):
+                work(await asyncio.wait_for(anext(consumer), 99))
+            with suppress(KeyError):
+                if count is None:
+                    while True:
+                        work(await asyncio.wait_for(anext(consumer), 99))
+
+    asyncio.run(main())
+    assert committed(bootstrap, topic) == 2
+
+
+def test_a_thread_that_catches_its_error_has_not_finished(bootstrap, topic):
+    def read():
+        with suppress(KeyError):
+            while True:
+                work(next(consumer))
+
+    with member(blocking, bootstrap, topic) as consumer, ThreadPoolExecutor() as pool:
+        pool.submit(read).result()
+    assert committed(bootstrap, topic) == 2
+
+
+@pytest.mark.parametrize("kind", kinds.KINDS)
+@pytest.mark.parametrize("size", [1, 2_000_000])
+def test_the_last_commit_waits_for_a_producer_around_the_consumer(bootstrap, topic, kind, size):
+    text = """async with clients.Producer(bootstrap, linger=1000, batch_size=9_000_000) as producer:
+    async with member(clients, bootstrap, topic, auto_commit_interval=1000) as consumer:
+        await consumer.commit({(topic, 0): (await anext(consumer)).offset})
+        await producer.send_soon(topic, bytes(size))"""
+    with nullcontext() if size == 1 else pytest.raises(RecordsDropped, match=r"\(1\)"):
+        run_text(kind, text, member=member, bootstrap=bootstrap, topic=topic, size=size)
+    assert committed(bootstrap, topic) == (size == 1)
+
+
+@pytest.mark.parametrize("kind", ["asyncio", "blocking"])
+def test_a_failed_delivery_after_sigterm_fails_the_process(bootstrap, topic, kind):
+    text = PROGRAMS[kind].replace('b"last"', "bytes(2_000_000)").replace("linger", "batch_size=9_000_000, linger")
+    ended = subprocess.run([sys.executable, "-c", text, bootstrap, topic], capture_output=True, text=True, check=False)
+    assert ended.returncode == 1
+    assert re.search("RecordsDropped.*MESSAGE_TOO_LARGE", ended.stderr)

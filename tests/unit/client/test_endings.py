@@ -154,3 +154,12 @@ async def test_a_second_ctrl_c_ends_the_wait_of_a_cancelled_producer(brokers, cl
     finally:
         signal.signal(signal.SIGINT, before)
     assert heard == [trio.current_time()]
+
+
+@pytest.mark.parametrize(("seconds", "offset"), [(1, 6), (200, 0)])
+async def test_a_timeout_leaves_the_records_of_a_single_read_unfinished(cluster, seconds, offset, autojump_clock):
+    async with member(cluster) as consumer:
+        with trio.move_on_after(100), trio.CancelScope():
+            await consumer.next_batch()
+            await trio.sleep(seconds)
+    assert await committed(cluster) == [offset]

@@ -1,0 +1,79 @@
+"""What the bytecode of this Python says about the end of a loop."""
+
+import sys
+from contextlib import nullcontext, suppress
+from itertools import islice
+from textwrap import indent
+
+import pytest
+
+from barnabas.client.callers.frames import End, Loop, end_of_function
+from barnabas.client.consumer.loops import Watched
+
+BODIES = {
+    "break": End.WELL,
+    "return": End.WELL,
+    "with nullcontext(): break": End.WELL,
+    "try: 1 / 0\nexcept ArithmeticError: break": End.WELL,
+    "return got": End.PASSED_ON,
+    "1 / 0": End.FAILED,
+    "with nullcontext(): 1 / 0": End.FAILED,
+    "for _ in (1 / 0 for _ in 'a'): pass": End.FAILED,
+    "async for _ in failing(): pass": End.FAILED,
+}
+LOOPS = {
+    f"{kind} got in source():\n{indent(body, ' ')}": end
+    for kind in ("for", "async for")
+    for body, end in BODIES.items()
+} | {
+    "for _ in islice(source(), 2): pass": End.WELL,
+    "for _ in zip('ab', map(str, source())): pass": End.WELL,
+    "for _ in map(lambda _: 1 / 0, source()): pass": End.FAILED,
+}
+
+
+class Source(Watched):
+    def __init__(self, loops):
+        self.loops = loops
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        self._loop = self._loop or Loop.of(sys._getframe(1))
+        self.loops.append(self._loop)
+        return self.loops
+
+    def __aiter__(self):
+        self._loop = Loop.of(sys._getframe(1))
+        return self
+
+    async def __anext__(self):
+        return next(self)
+
+
+async def failing():
+    yield 1 / 0
+
+
+def trace(*_):
+    return trace
+
+
+@pytest.mark.parametrize("tracer", [None, trace])
+@pytest.mark.parametrize("text", LOOPS)
+def test_a_failure_differs_from_every_other_end(text, tracer):
+    loops, before = [], sys.gettrace()
+    names = {"source": lambda: Source(loops), "nullcontext": nullcontext, "islice": islice, "failing": failing}
+    exec(f"async def main():\n{indent(text, ' ')}", names)
+    for _ in range(10):  # Python specializes code that runs often
+        call = names["main"]()
+        frame = call.cr_frame
+        sys.settrace(tracer or before)
+        try:
+            with suppress(StopIteration, ZeroDivisionError):
+                call.send(None)
+        finally:
+            sys.settrace(before)
+        assert loops[-1].end is LOOPS[text]
+        assert (end_of_function(frame) is End.FAILED) == (LOOPS[text] is End.FAILED)
