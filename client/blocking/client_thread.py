@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NoReturn, Self, TypeVar
 
 import trio
 
-from barnabas.client.callers.caller import acting_for, this_thread
+from barnabas.client.callers.caller import acting_for, is_interrupted, this_thread
 from barnabas.client.errors import ClientClosed, ConfigurationError
 from barnabas.net.real_clock import RealClock
 
@@ -187,7 +187,7 @@ class ClientThread(Generic[C]):
         """Make an async call of the client, and return the result."""
         if threading.current_thread().name == _THREAD_NAME:
             raise ConfigurationError("an async callback cannot wait for a blocking client: make it a plain function")
-        call = _Call(partial(acting_for, this_thread(), lambda: ask(self.client)))
+        call = _Call(partial(acting_for, this_thread(), is_interrupted(), lambda: ask(self.client)))
         with self._without_turn():
             try:
                 self.soon(call.start)

@@ -8,7 +8,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 from math import inf
-from types import FrameType
+from types import FrameType, NoneType
 from typing import Any, Final, TypeVar
 
 import trio
@@ -17,7 +17,7 @@ from barnabas.client.callers.frames import End, end_of_function
 from barnabas.client.callers.paths import RUNNERS, Trail, trail_of
 
 T = TypeVar("T")
-_acting: Final[ContextVar[tuple[trio.lowlevel.Task, Caller] | None]] = ContextVar("caller", default=None)
+_acting: Final[ContextVar[tuple[trio.lowlevel.Task, Caller, bool] | None]] = ContextVar("caller", default=None)
 
 
 class Caller(ABC):
@@ -122,7 +122,14 @@ def this_caller() -> Caller:
     return acting[1] if acting is not None and acting[0] is task else TrioTask(task)
 
 
-def acting_for(caller: Caller, ask: Callable[[], Awaitable[T]]) -> Awaitable[T]:
+def is_interrupted() -> bool:
+    """Whether the caller is in the `finally` or `except` of Ctrl-C or of a cancellation."""
+    if (acting := _acting.get()) and trio.lowlevel.in_trio_task() and acting[0] is trio.lowlevel.current_task():
+        return acting[2]
+    return not isinstance(sys.exception(), (NoneType, Exception, SystemExit, GeneratorExit))
+
+
+def acting_for(caller: Caller, interrupted: bool, ask: Callable[[], Awaitable[T]]) -> Awaitable[T]:
     """Make this call for the caller, in a task of trio that does nothing else."""
-    _acting.set((trio.lowlevel.current_task(), caller))
+    _acting.set((trio.lowlevel.current_task(), caller, interrupted))
     return ask()

@@ -51,10 +51,12 @@ def caught_between(read: Trail, now: Trail) -> Caught:
     """`now` is empty if the task or thread has returned."""
     running, found, is_in_loop = dict(reversed(now)), Caught.NO, False
     for code, offset in read:
-        if code.co_flags & GENERATORS and code not in running:
-            continue
         paths = _Paths(code)
         start = paths.instruction(offset)
+        if code.co_flags & GENERATORS and code not in running:
+            if only_fails(read) and code is read[0][0] and not paths.returns & paths.after(start):
+                return Caught.SURELY
+            continue
         here = {paths.instruction(running[code])} if code in running else set()
         still_around = {each for at in here for each in paths.handlers(at)}
         if not (here | paths.returns) & paths.after(start):

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final
 
 from barnabas.client.arguments.checked import checked_arguments
+from barnabas.client.callers.caller import is_interrupted
 from barnabas.client.callers.frames import End
 from barnabas.client.consumer.parts import ConsumerParts
 from barnabas.client.errors import ConfigurationError
@@ -32,11 +33,12 @@ class Committing(ConsumerParts[K, V]):
         the partition; BrokerError; TimedOut.
         """
 
-        covered = [] if offsets is not None else self._reading.hands.vouched_for(self._caller())
+        vouches = offsets is None and not is_interrupted()
+        covered = self._reading.hands.vouched_for(self._caller()) if vouches else []
         for hand in covered:
             hand.batch = None
         if offsets is None:
-            chosen = self.with_epochs(self.consumed(with_record_in_hand=True))
+            chosen = self.with_epochs(self.consumed(with_record_in_hand=vouches))
         else:
             chosen = {
                 place: at if isinstance(at, OffsetAndMetadata) else OffsetAndMetadata(at)

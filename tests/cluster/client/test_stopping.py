@@ -169,6 +169,10 @@ READERS = {
     "for _ in range(3):\n try: work(await anext(consumer))\n except KeyError: pass": 3,
     "with suppress():\n for _ in range(2): work(await anext(consumer))": 2,
     "try:\n for _ in range(2): work(await anext(consumer))\nfinally: str()": 2,
+    "with suppress(KeyboardInterrupt):\n try: await anext(consumer); raise KeyboardInterrupt\n"
+    " finally: await consumer.commit()": 0,
+    "async def records():\n while True:\n  for each in await consumer.read(): yield each\n"
+    "with suppress(KeyError):\n async for got in records(): work(got)": 0,
     GENERATOR + "async for got in kept: break": 1,
     GENERATOR + "with suppress(KeyError):\n async for got in kept: work(got)": 2,
     GENERATOR + "for _ in range(2):\n with suppress(KeyError):\n  async for got in records(): {}[0]": 0,

@@ -145,7 +145,7 @@ def _main(rng, tasks):
         body = f"await together(consumer, producer, {', '.join(f'task_{n}' for n in range(len(tasks)))})"
     else:
         body = "await task_0(consumer, producer)"
-        # No client can see an error that the program catches after a single call.
+        # No client can tell what `suppress` has done around single calls in a loop with a `break`.
         if "got = " not in tasks[0] and rng.random() < 0.5:
             body = block("with suppress(Failure, KeyboardInterrupt)", body)
     names = rng.sample(("consumer", "producer"), 2)
