@@ -51,7 +51,7 @@ class Consumer(Reading, Generic[ReadK, ReadV]):
         with suppress(ClientClosed):
             self._thread.look(lambda consumer: consumer._stop_reading(consumer._caller().key, trail, error))
             inner, patience = self._thread.client, producers.patience_after(error)
-            if inner._commits_at_close:
+            if inner._auto_commits and inner._commits_at_close:
                 inner._commits_at_close = False  # Ctrl-C may end the wait
                 inner._commits_at_close = all(delivers(patience) for delivers in producers.BLOCKING.all())
 

@@ -44,6 +44,8 @@ class Committing(ConsumerParts[K, V]):
                 place: at if isinstance(at, OffsetAndMetadata) else OffsetAndMetadata(at)
                 for place, at in offsets.items()
             }
+        read = self._fetching.offsets if vouches else {}
+        self._group().held_back = {place: at for place, at in read.items() if at > chosen[place].offset}
         await self._group().commit(chosen)
         for hand in covered:
             if hand.loop is None:

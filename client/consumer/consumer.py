@@ -145,9 +145,11 @@ class Consumer(
             raise ConfigurationError(f"fetch_max_wait={fetch_max_wait:g}; it must be from 0 to below request_timeout")
         self._offset_reset = auto_offset_reset
         self._task = trio.lowlevel.current_task
+        self._last_read = None, None
         self._was_opened = False
         self._handled_at_open: BaseException | None = None
-        self._commits_at_close = enable_auto_commit and group is not None
+        self._commits_at_close = group is not None
+        self._auto_commits: Final = enable_auto_commit
         self._find_spans: Final = partial(spans_for, tracing, self.cluster.client_id, group)
         self._warns_of_auto_commit = enable_auto_commit and group is not None
         self._read_committed = isolation_level == "read_committed"
@@ -241,7 +243,7 @@ class Consumer(
         self._stop_reading(self._caller().key, trail_of(sys._getframe()), error or sys.exception())
         try:
             if self._membership is not None:
-                for delivers in producers.ASYNC.all() if self._commits_at_close else ():
+                for delivers in producers.ASYNC.all() if self._auto_commits and self._commits_at_close else ():
                     self._commits_at_close &= await delivers(producers.patience_after(error))
                 await self._membership.close(commits=self._commits_at_close)
         finally:

@@ -129,6 +129,8 @@ class Membership:
         self.counts: Final = GroupCounts()
         self._committing: Final = trio.Lock()
         self._losses_at_commit = 0
+        self.held_back: dict[Place, int] = {}
+        """What the user's last commit would have covered, but for the records of other tasks."""
         self._losses = 0
         """How often partitions were lost. Others may have committed since, so earlier offsets must not be committed any
         more.
@@ -224,9 +226,12 @@ class Membership:
         with trio.CancelScope(shield=True):
             await self._stopped.wait()
             places = frozenset(self._fetching.offsets)
-            if self._config.auto_commit and commits:
+            finished = self._reader.consumed()
+            if not self._config.auto_commit:
+                finished = {place: at for place, at in self.held_back.items() if finished.get(place) == at}
+            if finished and commits:
                 with trio.move_on_after(_CLOSE_SECONDS) as patience:
-                    await self._commit_quietly(self._reader.consumed())
+                    await self._commit_quietly(finished)
                 if patience.cancelled_caught:
                     _log.warning(_NOT_COMMITTED, self._config.group, _CLOSE_SECONDS)
             if self._session is not None:

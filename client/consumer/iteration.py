@@ -6,10 +6,11 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, NoReturn
+from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.callers.frames import Loop
+from barnabas.client.consumer.hands import Hand
 from barnabas.client.consumer.loops import Batches, RecordLoop
 from barnabas.client.consumer.parts import ConsumerParts
 from barnabas.client.positions import ConsumerRecord, K, V
@@ -24,6 +25,8 @@ class Iteration(ConsumerParts[K, V]):
 
     _task: Callable[[], object]
     """Returns the current task, more cheaply than `_caller`."""
+    _last_read: tuple[Hand | None, Any]
+    """Under trio it is cheaper still to ask whether the last reader's coroutine is running."""
 
     def __aiter__(self) -> RecordLoop[K, V]:
         return RecordLoop(self, Loop.of(sys._getframe(1)))
@@ -36,8 +39,11 @@ class Iteration(ConsumerParts[K, V]):
     async def __anext__(self) -> ConsumerRecord[K, V]:
         """The next record. Within a batch, this is a checkpoint only every 20 ms."""
         reading = self._reading
-        now, task = reading.now, self._task
-        hand = reading.hands.by_caller.get(task()) if reading.is_open else None
+        now = reading.now
+        hand, coroutine = self._last_read
+        if coroutine is None or not coroutine.cr_running:
+            task = self._task
+            hand = reading.hands.by_caller.get(task()) if reading.is_open else None
         if hand is not None and hand.batch is reading.batch and hand.loop is None and now() < reading.yield_at:
             try:
                 for record in reading.batch:
@@ -46,7 +52,9 @@ class Iteration(ConsumerParts[K, V]):
             except BaseException as error:
                 reading.interrupted(hand, error)
                 raise
-        return await self._next_record(self._ask(None))
+        hand = self._ask(None)
+        self._last_read = hand, getattr(hand.caller.key, "coro", None)
+        return await self._next_record(hand)
 
     def batches(
         self, max_records: int | None = None, max_wait: float | None = None

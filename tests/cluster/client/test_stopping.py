@@ -233,3 +233,13 @@ def test_a_failed_delivery_after_sigterm_fails_the_process(bootstrap, topic, kin
     ended = subprocess.run([sys.executable, "-c", text, bootstrap, topic], capture_output=True, text=True, check=False)
     assert ended.returncode == 1
     assert re.search("RecordsDropped.*MESSAGE_TOO_LARGE", ended.stderr)
+
+
+@pytest.mark.parametrize("divisor", [0, 1])
+def test_the_close_completes_a_commit_that_the_reader_has_held_back(bootstrap, topic, divisor):
+    consumer = member(blocking, bootstrap, topic, enable_auto_commit=False)
+    with suppress(ZeroDivisionError), consumer, ThreadPoolExecutor() as pool:
+        record = next(consumer)
+        pool.submit(consumer.commit).result()
+        record.offset / divisor
+    assert committed(bootstrap, topic) == divisor
