@@ -12,15 +12,16 @@ Each task or thread has one hand, with the record, the list or the columns that 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from typing import Any, Final
-
-import trio
+from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.client.callers.caller import Caller
 from barnabas.client.callers.frames import End, Loop
 from barnabas.client.callers.paths import Caught, Trail, caught_between, only_fails
 from barnabas.client.consumer.schedule import Schedule
 from barnabas.client.positions import Place
+
+if TYPE_CHECKING:
+    import trio
 
 
 class Hand:
@@ -79,12 +80,16 @@ class Hand:
 
     def is_cut_short(self, now: Trail) -> bool:
         """Whether the work may be unfinished, although the caller has come to this point without an error."""
-        if self.loop is not None:
-            return self.is_in_loop and not (self.loop.is_in_generator and caught_between(self.trail, now) is Caught.NO)
+        if self.loop is not None and not (self.is_in_loop and self.loop.is_in_generator):
+            return self.is_in_loop
         if self.has_error or self.known_end is End.WELL:
             return False
         # Mere doubt must not hold the first records back, or a program that reads once would never advance.
-        enough = Caught.LIKELY if self.follows or self.offset > self.first_offset else Caught.SURELY
+        is_first = not self.follows and self.offset <= self.first_offset
+        if self.loop is None:
+            enough = Caught.SURELY if is_first else Caught.LIKELY
+        else:
+            enough = Caught.SURELY if is_first and not only_fails(self.trail) else Caught.PERHAPS
         return any(each.cancelled_caught for each in self.timeouts) or caught_between(self.trail, now) >= enough
 
     @property

@@ -174,6 +174,7 @@ READERS = {
     "async def records():\n while True:\n  for each in await consumer.read(): yield each\n"
     "with suppress(KeyError):\n async for got in records(): work(got)": 0,
     GENERATOR + "async for got in kept: break": 1,
+    GENERATOR + "with suppress():\n async for got in kept: break": 1,
     GENERATOR + "with suppress(KeyError):\n async for got in kept: work(got)": 2,
     GENERATOR + "for _ in range(2):\n with suppress(KeyError):\n  async for got in records(): {}[0]": 0,
     GENERATOR + "for _ in range(2):\n async for got in records():\n  if work(got): break": 2,
