@@ -44,7 +44,9 @@ def test_nodes_do_not_read_settings_without_effect(read_at_start):
 def test_nodes_read_all_other_settings(read_at_start):
     """Some are read only for a login, for TLS or with the first request. The source must then name them."""
     files = [
-        path for folder in ("broker", "controller", "server", "client/tls") for path in (ROOT / folder).rglob("*.py")
+        path
+        for folder in ("broker", "controller", "src/barnabas/server", "client/tls")
+        for path in (ROOT / folder).rglob("*.py")
     ]
     named = {name for path in files for name in re.findall(r'"([a-z0-9.]+)"', path.read_text(encoding="utf-8"))}
     put_together = {f"sasl.oauthbearer.allow.unverified.{what}" for what in ("audience", "issuer")}

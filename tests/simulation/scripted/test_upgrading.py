@@ -15,12 +15,13 @@ from tests.support.releases.previous_release import (
 
 FAULTS = ("process crash", "orderly stop", "pause", "partition", "lost connections")
 RUNS = [
-    pytest.param(seed, commit, marks=[] if commit == PREVIOUS_COMMIT or seed == 4 else [pytest.mark.proof])
+    pytest.param(seed, commit, marks=[] if seed == 4 else [pytest.mark.proof])
     for commit in (PREVIOUS_COMMIT, *OLDER_COMMITS)
     for seed in (4, 5, 13)
 ]
 
 
+@pytest.mark.turns("seed", "commit")
 @pytest.mark.parametrize(("seed", "commit"), RUNS)
 def test_a_cluster_is_upgraded_node_by_node(seed: int, commit: str) -> None:
     try:
