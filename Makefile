@@ -11,9 +11,10 @@ RESOLVE = $(BIN)/uv pip compile --quiet --all-extras --no-annotate --custom-comp
 COMPILE = $(BIN)/python -m compileall -q src/barnabas $(wildcard src/barnabas/*/)
 # Otherwise each of the many processes that tests start would compile everything anew.
 unexport PYTHONDONTWRITEBYTECODE
+export PATH := $(CURDIR)/.barnabas/helm/bin:$(PATH)
 
 # docs/internals/tests.md explains TESTS, WORKERS, HUNG and the other variables of tests.
-PYTEST = $(BIN)/python -m pytest -q -ra --costs=.barnabas/costs/$(or $(COSTS),$@).tsv $(if $(NO_SKIPS),--no-skips) $(OPTIONS)
+PYTEST = $(BIN)/python -m pytest -q -ra --costs=.barnabas/costs/$(or $(COSTS),$@).tsv $(if $(filter 1,$(NO_SKIPS)),--no-skips) $(OPTIONS)
 SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-worker-restart 0 --hung-after $(or $(HUNG),1200)
 
 KINDS := restored upgrades permissions clients streams connect sql mirror lineages
@@ -69,12 +70,13 @@ $(KINDS:%=simulate-%): simulate-%:
 	$(MAKE) simulate KIND=$*
 
 mutants: $(VENV)/installed-dev ## check that each deliberate bug breaks the promise that it names
-	$(SIDE_BY_SIDE) -m mutant $(or $(TESTS),tests/simulation tests/unit)
+	$(SIDE_BY_SIDE) -m mutant $(or $(TESTS),tests)
 
 fuzz: $(VENV)/installed-dev ## give damaged batches to the compiled module; SEEDS=n FIRST=n; needs libasan
 	$(BIN)/python -m tests.support.protocol.record_fuzz $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),100000)
 
-proofs: ## run each proof-* target, also after one has failed; takes hours
+$(PROOFS): export NO_SKIPS = 1
+proofs: ## run each proof-* target, also after one has failed; takes hours, and needs `.ci/run install`
 	$(MAKE) --keep-going $(PROOFS)
 
 proof-lint: lint docs ## lint, and the manual
@@ -83,7 +85,7 @@ proof-tests: ## test and test-long, with ten times the inputs and longer kills
 	EXAMPLES=1000 SOAK=60 $(MAKE) test test-long
 
 proof-rest: ## test-proofs, with Apache Kafka itself in place of its recordings
-	$(MAKE) test-proofs OPTIONS=--ask-kafka
+	SOAK=60 $(MAKE) test-proofs OPTIONS=--ask-kafka
 
 proof-pure-python: ## test and test-long without the compiled module
 	BARNABAS_PURE_PYTHON=1 $(MAKE) test test-long
@@ -154,7 +156,9 @@ $(VENV)/installed-all: $(BUILT_FROM) | $(VENV)/bin/python
 	touch $@ $(VENV)/installed
 
 # Tests import only a small part of these packages, and Python compiles that part when they do.
+# The compiled module is optional, so an old one would hide an error in its source.
 $(VENV)/installed-dev: $(BUILT_FROM) | $(VENV)/bin/python
+	rm -f protocol/records/*.so
 	$(INSTALL) --no-compile --editable '.[dev]'
 	$(COMPILE)
 	touch $@ $(VENV)/installed $(VENV)/installed-all

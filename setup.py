@@ -1,15 +1,17 @@
 """Finds the packages, and builds the one compiled module. All other settings are in pyproject.toml."""
 
 import sysconfig
+from pathlib import Path
 
 from setuptools import Extension, find_namespace_packages, setup
 
-# src/barnabas links to these folders for type checkers and editors. The build ignores the links, because a zip archive
-# or a checkout on Windows turns them into text files.
-AT_THE_TOP = {f"barnabas.{folder}": folder for folder in ("broker", "client", "controller", "protocol")}
+# src/barnabas links to these folders, for type checkers, editors and editable installs. A zip archive or a checkout on
+# Windows turns the links into text files. The build then takes the folders themselves.
+AT_THE_TOP = ("broker", "client", "controller", "protocol")
+unlinked = {f"barnabas.{folder}": folder for folder in AT_THE_TOP if not Path("src/barnabas", folder).is_dir()}
 
-packages = {*find_namespace_packages("src"), *AT_THE_TOP}
-for package, folder in AT_THE_TOP.items():
+packages = {*find_namespace_packages("src"), *unlinked}
+for package, folder in unlinked.items():
     packages.update(f"{package}.{below}" for below in find_namespace_packages(folder))
 
 # A Python without the global interpreter lock has no stable ABI. There the module does not build, and its twin runs.
@@ -17,7 +19,7 @@ has_stable_abi = not sysconfig.get_config_var("Py_GIL_DISABLED")
 
 setup(
     packages=sorted(packages),
-    package_dir={"": "src", **AT_THE_TOP},
+    package_dir={"": "src", **unlinked},
     ext_modules=[
         Extension(
             "barnabas.protocol.records._compiled",

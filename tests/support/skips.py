@@ -20,7 +20,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def judged(report: Report, config: pytest.Config) -> Report:
     if report.skipped and not hasattr(report, "wasxfail") and config.getoption("no_skips"):
         path, line, reason = report.longrepr
-        if DOES_NOT_APPLY not in reason:
+        if not reason.removeprefix("Skipped: ").startswith(DOES_NOT_APPLY):
             report.outcome, report.longrepr = "failed", f"{reason} ({path}:{line}), which --no-skips forbids"
     return report
 

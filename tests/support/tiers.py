@@ -65,9 +65,9 @@ def out_of_turn(items: list[pytest.Item]) -> Iterator[pytest.Item]:
     values: defaultdict[tuple[str, str], list[object]] = defaultdict(list)
     for item in items:
         if (marker := item.get_closest_marker("turns")) and not item.get_closest_marker("proof"):
-            test, given = item.nodeid.partition("[")[0], item.callspec.params
+            test, given = item.nodeid.partition("[")[0], item.callspec.params if hasattr(item, "callspec") else {}
             if not marker.args or not given.keys() >= set(marker.args):
-                raise pytest.UsageError(f"{test}: `turns` must name some of {', '.join(given)}")
+                raise pytest.UsageError(f"{test}: `turns` must name some of its parameters, {list(given)}")
             others = [_place(values[test, name], value) for name, value in given.items() if name not in marker.args]
             rivals[test, *others].append(item)
     for (test, *others), variants in rivals.items():

@@ -13,7 +13,7 @@ import pytest
 @pytest.fixture
 def server(): pytest.skip("no server")
 def test_fixture(server): ...
-def test_call(): pytest.skip("no program")
+def test_call(): pytest.skip("the patch does not apply: no program")
 @pytest.mark.skipif(True, reason="no right")
 def test_marker(): ...
 def test_harmless(): pytest.skip("{skips.DOES_NOT_APPLY}no such codec")
