@@ -5,7 +5,8 @@ from __future__ import annotations
 import time
 from array import array
 from collections import defaultdict
-from collections.abc import AsyncIterator, Collection, Generator, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Collection, Generator, Iterable, Mapping, Sequence
+from contextlib import aclosing
 from itertools import groupby
 from operator import itemgetter
 from typing import Final
@@ -64,12 +65,13 @@ async def list_topics(brokers: Brokers, names: Collection[str] | None) -> dict[s
             yield
 
     if names is None or names:
-        async for page in _pages(brokers, names):
-            await brokers.pace.run(add(page))
+        async with aclosing(_pages(brokers, names)) as pages:
+            async for page in pages:
+                await brokers.pace.run(add(page))
     return found
 
 
-async def _pages(brokers: Brokers, names: Collection[str] | None) -> AsyncIterator[Sequence[_Topic]]:
+async def _pages(brokers: Brokers, names: Collection[str] | None) -> AsyncGenerator[Sequence[_Topic], None]:
     new = DescribeTopicPartitionsRequest
     wanted = [new.TopicRequest(name=name) for name in sorted(names or ())]
     cursor = None

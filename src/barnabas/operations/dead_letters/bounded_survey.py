@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import aclosing
 from functools import partial
 from typing import Final
 
@@ -34,9 +35,10 @@ async def bounded_survey(
     spans = {n: range(max(span.start, replayed.get(n, Replayed()).start), span.stop) for n, span in bounds.items()}
     tally, passed, total = Tally(), 0, sum(map(len, spans.values()))
     for number, span in spans.items():
-        async for entries in read_all(reader, {number: span}, None):
-            await aside(partial(_count, tally, entries, choice, replayed.get(number, Replayed())))
-            progress(passed + entries[-1].end - span.start, total)
+        async with aclosing(read_all(reader, {number: span}, None)) as found:
+            async for entries in found:
+                await aside(partial(_count, tally, entries, choice, replayed.get(number, Replayed())))
+                progress(passed + entries[-1].end - span.start, total)
         passed += len(span)
     return DeadLetterSurvey(reader.topic, choice.cause, choice.source, with_replayed, spans, tally.causes())
 
