@@ -17,7 +17,7 @@ from typing import Any, Final
 import trio
 
 from barnabas.storage.segments.segment import DELETED_SUFFIX
-from tests.simulation.world.anatomy import metadata_log_of, replicas_of
+from tests.simulation.world.anatomy import copies_of, metadata_log_of, replicas_of
 from tests.simulation.world.cluster import Cluster, Node, Violation
 from tests.simulation.world.disk import SimulatedFile
 from tests.simulation.world.pauses import HOST
@@ -77,7 +77,9 @@ async def files_closed(cluster: Cluster) -> None:
 
 
 def _others(node: Node) -> list[SimulatedFile]:
-    logs = [metadata_log_of(node), *((replica.log for replica in replicas_of(node)) if node.is_broker else ())]
+    logs = [metadata_log_of(node)]
+    if node.is_broker:
+        logs += [*(replica.log for replica in replicas_of(node)), *copies_of(node)]
     return [file for file in unexplained(node.open_files, logs) if not file.path.startswith(_CACHE)]
 
 

@@ -47,6 +47,13 @@ def replicas_of(node: Node) -> Any:
     return _parts_of(node).replicas
 
 
+def copies_of(node: Node) -> list[Any]:
+    """The `PartitionLog` that a broker is filling in another log directory, if any. Early releases lack this part."""
+    log_dirs = getattr(_parts_of(node), "log_dirs", None)
+    current = log_dirs and log_dirs.moves.current
+    return [current[1]._copy] if current and current[1]._copy is not None else []
+
+
 def metadata_log_of(node: Node) -> Any:
     """The `PartitionLog` of the metadata."""
     quorum = quorum_of(node) if node.is_controller else _parts_of(node).quorum
