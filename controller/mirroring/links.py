@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from barnabas.controller.security.acls import check_can_have_acls
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
+from barnabas.metadata.features import Release
 from barnabas.metadata.mirror_records import MirrorLinkRecord, MirrorState, RemoveMirrorLinkRecord
 from barnabas.metadata.mirrors import KNOWS_LINKS
 from barnabas.metadata.records import MetadataRecord
@@ -77,6 +78,8 @@ def _check_nodes(state: ControllerState) -> None:
     if older:
         text = f"Mirror links need a later release on {', '.join(older)}. Upgrade or unregister these nodes first."
         raise WireError(ErrorCode.UNSUPPORTED_VERSION, text)
+    if not state.image.mirrors.links and not state.image.mirrors.topics:
+        state.image.features.check_release(Release.THIRD, "mirror links")
 
 
 def _changed(link: MirrorLinkRecord, request: AlterMirrorLinkRequest) -> MirrorLinkRecord:

@@ -7,11 +7,13 @@ level of 0 is the same as no level. A feature is listed here once it works, neve
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from enum import IntEnum
 
 import msgspec
 
 from barnabas.metadata.maps import Map
 from barnabas.metadata.records import FeatureLevelRecord, FeatureRange, MetadataRecord
+from barnabas.protocol.errors import ErrorCode, WireError
 
 METADATA_VERSION = "metadata.version"
 KRAFT_VERSION = "kraft.version"
@@ -24,6 +26,8 @@ SHARE_VERSION = "share.version"
 """1: share groups (KIP-932); 2: their dead-letter topics (KIP-1191)."""
 STREAMS_VERSION = "streams.version"
 """1: streams groups (KIP-1071)."""
+BARNABAS_VERSION = "barnabas.version"
+"""Rises with a release that stores something for which Apache Kafka has no level. 1: `Release.FOURTH`."""
 
 FIRST_METADATA_VERSION = 30
 """The level of Apache Kafka 4.3. Earlier releases format clusters at this level."""
@@ -42,6 +46,7 @@ SUPPORTED: Mapping[str, FeatureRange] = {
         FeatureRange(name=TRANSACTION_VERSION, min_supported=0, max_supported=2),
         FeatureRange(name=SHARE_VERSION, min_supported=0, max_supported=2),
         FeatureRange(name=STREAMS_VERSION, min_supported=0, max_supported=1),
+        FeatureRange(name=BARNABAS_VERSION, min_supported=0, max_supported=1),
     )
 }
 """The features that this release supports, by name."""
@@ -53,8 +58,17 @@ NEW_CLUSTER_LEVELS: Mapping[str, int] = {
     TRANSACTION_VERSION: 2,
     SHARE_VERSION: 2,
     STREAMS_VERSION: 1,
+    BARNABAS_VERSION: 1,
 }
 """The levels that a new cluster starts with. The level of kraft.version is in the log's own control records."""
+
+
+class Release(IntEnum):
+    """The releases that store something which the one before cannot read, at the same `metadata.version`."""
+
+    THIRD = 3
+    """83a94840: tiered topics and mirror links."""
+    FOURTH = 4
 
 
 class FeaturesImage(msgspec.Struct, frozen=True):
@@ -73,11 +87,20 @@ class FeaturesImage(msgspec.Struct, frozen=True):
 
     @property
     def is_upgraded(self) -> bool:
-        """Whether all nodes can read the records that are new in this release (docs/internals/formats.md).
-
-        Until an operator finalises the upgrade, nodes of the previous release may join or come back.
-        """
+        """Whether all nodes can read the records of the latest `metadata.version`, which the first release cannot."""
         return self.level(METADATA_VERSION) >= LATEST_METADATA_VERSION
+
+    def has_release(self, release: Release) -> bool:
+        """Whether a finalised level keeps the nodes of all earlier releases out (docs/internals/formats.md)."""
+        if self.level(BARNABAS_VERSION) >= 1:
+            return True
+        return release is Release.THIRD and (self.has_share_groups or self.has_streams_groups)
+
+    def check_release(self, release: Release, what: str, code: ErrorCode = ErrorCode.UNSUPPORTED_VERSION) -> None:
+        """Raises `WireError` while the cluster can be rolled back to a release that does not know `what`."""
+        if not self.has_release(release):
+            text = f"The cluster can still be rolled back to a release without {what}: run barnabas features upgrade"
+            raise WireError(code, text)
 
     @property
     def elr_enabled(self) -> bool:

@@ -84,7 +84,6 @@ def test_a_cluster_is_upgraded_node_by_node(
             assert (code, "only supports versions 30-30" in said) == (1, True), said
         else:
             assert code == 0, said
-        if commit == SECOND_COMMIT:
             code, said = barnabas("features", "upgrade")
             assert (code, "does not support this feature" in said) == (1, True), said
 

@@ -195,7 +195,8 @@ def check_leaders_features_and_brokers_are_changed(barnabas: CommandLine) -> Non
     assert "group.version" in barnabas("features", "alter", "group.version=99", code=1)
     newest = features["metadata.version"]["highest"]
     upgraded = barnabas.json("features", "upgrade", "--validate-only")
-    raised = [name for name in ("metadata.version", "share.version", "streams.version") if name in features]
+    of_a_release = ("metadata.version", "share.version", "streams.version", "barnabas.version")
+    raised = [name for name in of_a_release if name in features]
     assert upgraded == [{"name": name, "level": features[name]["highest"], "altered": False} for name in raised]
     assert f"feature metadata.version is at level {newest}" in barnabas("features", "upgrade")
     assert "broker 99: BROKER_ID_NOT_REGISTERED" in barnabas("cluster", "forget-broker", "99", code=1)

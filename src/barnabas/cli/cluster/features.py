@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import Annotated
 
 import typer
 
@@ -11,15 +11,10 @@ from barnabas.cli.arguments.confirmation import Yes, confirm
 from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
-from barnabas.cli.failures import CommandError, UsageError
+from barnabas.cli.failures import UsageError
 from barnabas.cli.terminal.output import show_json, show_table
 from barnabas.cli.terminal.wrapping import say
-
-if TYPE_CHECKING:
-    from barnabas.client import Admin
-
-_METADATA_VERSION: Final = "metadata.version"
-_OF_A_RELEASE: Final = (_METADATA_VERSION, "share.version", "streams.version")
+from barnabas.operations.features import upgrade_features
 
 app = noun("Show and change the cluster's features and their levels.")
 
@@ -73,27 +68,16 @@ def upgrade(
 ) -> None:
     """Turn on what the newer release brings, once all nodes run it.
 
-    This raises metadata.version, share.version and streams.version to their newest levels. This cannot be undone.
+    This raises metadata.version, share.version, streams.version and barnabas.version. It cannot be undone.
     """
-
-    async def raise_it(admin: Admin) -> dict[str, int]:
-        brokers = [each.node.id for each in (await admin.describe_cluster()).brokers if not each.fenced]
-        found = [await admin.describe_features(broker=broker) for broker in brokers]
-        # If some brokers have an older release, the cluster refuses the newer brokers' level, and says why.
-        offered = {name: [each[name].highest for each in found if name in each] for name in _OF_A_RELEASE}
-        levels = {name: max(highest) for name, highest in offered.items() if highest}
-        if _METADATA_VERSION not in levels:
-            raise CommandError("this cluster has no metadata.version: its brokers are older than Apache Kafka 3.3")
-        await admin.update_features(levels, downgrade=False, validate_only=validate_only)
-        return levels
-
     confirm(
         access,
         "Raise metadata.version and the features that come with it",
         "This cannot be undone, and older nodes can no longer join.",
         yes=yes or validate_only,
     )
-    _show(with_admin(access, raise_it), validate_only=validate_only, as_json=as_json)
+    levels = with_admin(access, lambda admin: upgrade_features(admin, validate_only=validate_only))
+    _show(levels, validate_only=validate_only, as_json=as_json)
 
 
 def _show(levels: Mapping[str, int], *, validate_only: bool, as_json: bool) -> None:
