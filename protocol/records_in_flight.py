@@ -1,4 +1,4 @@
-"""Barnabas' addition to DescribeShareGroupOffsets: how many records the members of a share group hold.
+"""Barnabas' addition to DescribeShareGroupOffsets: how many records members hold, and why dead letters wait.
 
 Only a partition's leader knows that. So a broker counts the partitions that the request names and that it leads, and a
 client asks each leader. This is a tagged field that Apache Kafka's clients skip, and that its brokers leave out.
@@ -24,10 +24,13 @@ class InFlightAnswer(DescribeShareGroupOffsetsResponse, kw_only=True):
     """See the module. `in_flight` has a number for each of the first `groups`. Any others were refused."""
 
     in_flight: list[int] = msgspec.field(default_factory=list)
+    letter_obstacles: list[str] = msgspec.field(default_factory=list)
+    """In the same order. The text is empty for a group whose dead letters do not wait."""
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         *DescribeShareGroupOffsetsResponse.FIELDS,
         ("in_flight", "[]int64", _ALL, None, _ALL, _TAG, (), True, True),
+        ("letter_obstacles", "[]string", _ALL, None, _ALL, _TAG + 1, (), True, True),
     )
 
 

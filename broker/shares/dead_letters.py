@@ -3,8 +3,8 @@
 Such a record is stored as ARCHIVING first. Its letter is then produced with acks=all, and only then is it archived. A
 leader that takes over finds it still ARCHIVING, so a letter may be written twice, but a crash does not lose it.
 
-A failure that can pass, such as a missing leader, is retried for as long as it lasts. If the settings do not allow the
-letter, the record is archived without one, as in Apache Kafka, and the log names its offset.
+A letter that cannot be written is retried for as long as the group names a topic, and `doctor` gets the reason. Only
+removing that setting archives the waiting records without letters.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ _MAY_PASS: Final = (ErrorCode.INVALID_REPLICATION_FACTOR, ErrorCode.TOPIC_ALREAD
 
 
 class _NotAllowed(Exception):
-    """Trying again cannot help until somebody changes a setting."""
+    """Trying again cannot help until somebody changes something, so the reason is shown at once."""
 
 
 class DeadLetters:
@@ -65,6 +65,8 @@ class DeadLetters:
         self._peers: Final = context.channels_to_brokers("dead-letters")
         self._timeout_ms: Final = context.settings.int("request.timeout.ms")
         self._under_way: Final[set[SharePartition]] = set()
+        self.obstacles: Final[dict[SharePartition, str]] = {}
+        """Why letters wait. A failure that may pass is listed only after several attempts."""
 
     def send(self, share: SharePartition) -> None:
         """Write the share partition's dead letters until there are no more, unless that is under way."""
@@ -80,31 +82,36 @@ class DeadLetters:
                 ledger.archive(spans)
                 share.wake()
         self._under_way.remove(share)
+        self.obstacles.pop(share, None)
 
     async def _write_all(self, share: SharePartition, spans: list[Span]) -> bool:
         """Returns False if the share partition has closed meanwhile."""
-        pause, offset = _FIRST_PAUSE, 0
+        pause, offset, obstacles = _FIRST_PAUSE, 0, self.obstacles
         while spans := [span for span in spans if span.end > offset]:
             offset = max(offset, spans[0].first)
             if not share.is_open():
                 return False
+            if not self._settings_of(share.key.group_id).dead_letter_topic:
+                self._give_up(share, spans, offset)
+                break
             try:
                 offset, pause = await self._write_some(share, spans, offset), _FIRST_PAUSE
-            except _NotAllowed as error:
-                self._give_up(share, spans, offset, str(error))
-                break
-            except (WireError, PeerUnavailable, ControllerUnavailable, StorageError) as error:
+                obstacles.pop(share, None)
+            except (_NotAllowed, WireError, PeerUnavailable, ControllerUnavailable, StorageError) as error:
                 if isinstance(error, StorageError):
                     self._context.replicas.storage_failed(error)
-                if pause < _LONGEST_PAUSE <= 2 * pause:
-                    log.warning("dead letters wait", **_names(share), offset=offset, reason=str(error))
+                if isinstance(error, _NotAllowed) or 2 * pause >= _LONGEST_PAUSE:
+                    if share not in obstacles:
+                        log.warning("dead letters wait", **_names(share), offset=offset, reason=str(error))
+                    obstacles[share] = str(error)
                 await trio.sleep(pause)
                 pause = min(2 * pause, _LONGEST_PAUSE)
         return True
 
-    def _give_up(self, share: SharePartition, spans: list[Span], offset: int, reason: str) -> None:
+    def _give_up(self, share: SharePartition, spans: list[Span], offset: int) -> None:
         self._statistics.lost_dead_letters += sum(span.end - max(offset, span.first) for span in spans)
         offsets = ", ".join(f"{max(offset, span.first)}-{span.end - 1}" for span in spans)
+        reason = "the group has no errors.deadletterqueue.topic.name any more"
         log.error("records are archived without dead letters", **_names(share), offsets=offsets, reason=reason)
 
     async def _write_some(self, share: SharePartition, spans: list[Span], offset: int) -> int:
@@ -141,8 +148,6 @@ class DeadLetters:
     def _check(self, name: str) -> None:
         image, value = self._context.image(), self._context.config_view.broker_value
         prefix = value(DEAD_LETTER_PREFIX) or ""
-        if not name:
-            raise _NotAllowed("the group has no errors.deadletterqueue.topic.name any more")
         if name.startswith("__"):
             raise _NotAllowed(f"{name} begins with __")
         if not name.startswith(prefix):

@@ -43,7 +43,7 @@ class Shares:
         self._settings: Final = ShareSettings(context.settings.int, context.broker_id)
         self._most_sessions: Final = context.settings.int("group.share.max.share.sessions")
         self._of_connection: Final[dict[object, dict[Session, None]]] = {}
-        self._dead_letters: Final = DeadLetters(context, forwarder, self.settings_of, statistics)
+        self.dead_letters: Final = DeadLetters(context, forwarder, self.settings_of, statistics)
         self._features = context.image().features
         context.on_delta(self._apply_delta)
 
@@ -141,4 +141,4 @@ class Shares:
 
     def send_dead_letters(self, share: SharePartition) -> None:
         """See `ShareHost`."""
-        self._dead_letters.send(share)
+        self.dead_letters.send(share)

@@ -45,6 +45,12 @@ class ShareDelivery:
         share = None if self._shares is None else self._shares.partitions.get(key)
         return 0 if share is None or share.ledger is None else share.ledger.locked
 
+    def letter_obstacle(self, key: ShareKey) -> str | None:
+        """Why this partition's dead letters wait, if they do and this broker leads it."""
+        if self._shares is None or (share := self._shares.partitions.get(key)) is None:
+            return None
+        return self._shares.dead_letters.obstacles.get(share)
+
     def _add_metrics(self, metrics: Metrics) -> None:
         counts = self._statistics
         metrics.gauge(
@@ -71,9 +77,22 @@ class ShareDelivery:
         )
         metrics.counter(
             "barnabas_share_dead_letters_lost",
-            "Records archived without a dead letter, because the settings did not allow one",
+            "Records archived without a dead letter, because their group stopped naming a topic while they waited",
             lambda: counts.lost_dead_letters,
         )
+        metrics.gauge(
+            "barnabas_share_dead_letters_waiting",
+            "Records whose dead letters cannot be written",
+            self._waiting_letters,
+            ("group", "topic"),
+        )
+
+    def _waiting_letters(self) -> dict[tuple[str, ...], float]:
+        waiting: Counter[tuple[str, ...]] = Counter()
+        for share in () if self._shares is None else self._shares.dead_letters.obstacles:
+            for span in () if share.ledger is None else share.ledger.dead_letters():
+                waiting[share.key.group_id, share.partition.topic] += span.end - span.first
+        return dict(waiting)
 
     def _in_flight(self) -> dict[tuple[str, ...], float]:
         held: Counter[tuple[str, ...]] = Counter()

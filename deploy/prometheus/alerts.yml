@@ -65,6 +65,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "Members of groups keep coming and going"}
+      - alert: BarnabasDeadLettersWait
+        expr: sum by (group) (barnabas_share_dead_letters_waiting) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} records of group {{ $labels.group }} wait for their dead letters"}
       - alert: BarnabasDeadLettersLost
         expr: sum by (instance) (increase(barnabas_share_dead_letters_lost_total[10m])) > 0
         labels: {severity: warning}

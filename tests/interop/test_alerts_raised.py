@@ -144,12 +144,14 @@ def test_a_dead_letter_without_a_topic(running: Cluster, prometheus: Prometheus)
         producer.send("jobs", b"1")
     prometheus.look_at(node.http for node in running.brokers)
     with (
-        prometheus.raises("BarnabasDeadLettersLost"),
+        prometheus.raises("BarnabasDeadLettersWait"),
         blocking.ShareConsumer(running.bootstrap, topics=["jobs"], group="workers") as queue,
     ):
         for record in queue:
             queue.reject(record)
             break
+    with prometheus.raises("BarnabasDeadLettersLost"), blocking.Admin(running.bootstrap) as admin:
+        assert admin.alter_configs(GROUP, {"workers": {"errors.deadletterqueue.topic.name": None}}) == {"workers": None}
 
 
 def test_faults_of_brokers_and_groups(running: Cluster, prometheus: Prometheus) -> None:

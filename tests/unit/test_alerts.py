@@ -91,6 +91,7 @@ RAISED = {
     "BarnabasGroupLag": {'barnabas_group_lag{instance="b1",group="g",topic="t"}': steady("200000")},
     "BarnabasGroupLagGrows": {'barnabas_group_lag{instance="b1",group="g",topic="t"}': rising(100)},
     "BarnabasGroupRebalances": {'barnabas_group_members_expired_total{instance="b1"}': rising(30)},
+    "BarnabasDeadLettersWait": {'barnabas_share_dead_letters_waiting{instance="b1",group="g",topic="t"}': steady("1")},
     "BarnabasDeadLettersLost": {'barnabas_share_dead_letters_lost_total{instance="b1"}': rising(1)},
     "BarnabasPartitionSkew": {'barnabas_partitions_led{instance="b1"}': steady("900")},
     "BarnabasSlowProduce": slow("barnabas_request_latency_seconds", ',api="Produce"'),

@@ -47,16 +47,18 @@ class DescribeShareGroupOffsetsHandler:
     async def handle(self, request: Request[DescribeShareGroupOffsetsRequest]) -> None:
         """The groups are answered in the order of the request."""
         groups = [await self._group(group) for group in request.body.groups]
-        request.reply(InFlightAnswer(groups=groups, in_flight=[*map(self._in_flight, request.body.groups)]))
+        keys = [self._keys(group) for group in request.body.groups]
+        in_flight = [sum(map(self._delivery.in_flight, each)) for each in keys]
+        obstacles = [min(filter(None, map(self._delivery.letter_obstacle, each)), default="") for each in keys]
+        request.reply(InFlightAnswer(groups=groups, in_flight=in_flight, letter_obstacles=obstacles))
 
-    def _in_flight(self, asked: _AskedGroup) -> int:
+    def _keys(self, asked: _AskedGroup) -> set[ShareKey]:
         ids = self._image().topics.ids
-        keys = {
+        return {
             ShareKey(asked.group_id, ids.get(topic.topic_name, ZERO_UUID), index)
             for topic in asked.topics or ()
             for index in topic.partitions
         }
-        return sum(map(self._delivery.in_flight, keys))
 
     async def _group(self, asked: _AskedGroup) -> _Group:
         try:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import groupby
 from typing import Final
@@ -30,6 +31,8 @@ class ShareGroupProgress:
     lag: int
     in_flight: int | None
     has_members: bool
+    letter_obstacle: str | None = None
+    """Why a leader cannot write the group's dead letters."""
 
 
 async def share_group_progress(
@@ -42,13 +45,14 @@ async def share_group_progress(
     """The progress of these share groups. The brokers in `without` are not asked. Problems are added to `failures`."""
     offsets = await _offsets(admin, [group.group for group in groups], failures)
     leaders = {(topic.name, index): each.leader for topic in topics for index, each in topic.partitions.items()}
-    in_flight = await _in_flight(admin, offsets, leaders, without)
+    in_flight, obstacles = await _ask_leaders(admin, offsets, leaders, without)
     return {
         group.group: ShareGroupProgress(
             {place: each.start_offset for place, each in offsets[group.group].items()},
             sum(each.lag or 0 for each in offsets[group.group].values()),
             in_flight[group.group],
             group.state != "Empty",
+            obstacles.get(group.group),
         )
         for group in groups
         if group.group in offsets
@@ -80,29 +84,35 @@ def _unless_failed(offset: ShareOffset | ClientError) -> ShareOffset:
     return offset
 
 
-async def _in_flight(
+async def _ask_leaders(
     admin: Admin, places: Mapping[str, Collection[Place]], leaders: Mapping[Place, int], without: Collection[int]
-) -> dict[str, int | None]:
+) -> tuple[dict[str, int | None], dict[str, str]]:
+    """By group: the records in flight, and why dead letters wait."""
     by_leader: defaultdict[int, dict[str, list[Place]]] = defaultdict(dict)
     for group, of_group in places.items():
         for place in of_group:
             by_leader[leaders.get(place, -1)].setdefault(group, []).append(place)
     held: Counter[str] = Counter()
     unknown: set[str] = set()
+    obstacles: dict[str, str] = {}
 
     async def ask(leader: int) -> None:
-        told = {} if leader < 0 or leader in without else await _held_at(admin, leader, by_leader[leader])
+        is_away = leader < 0 or leader in without
+        answer = InFlightAnswer() if is_away else await _ask_leader(admin, leader, by_leader[leader])
+        groups = [group.group_id for group in answer.groups]
+        told = dict(zip(groups, answer.in_flight, strict=False))
+        obstacles.update((group, why) for group, why in zip(groups, answer.letter_obstacles, strict=False) if why)
         held.update(told)
         unknown.update(by_leader[leader].keys() - told.keys())
 
     async with trio.open_nursery() as nursery:
         for leader in by_leader:
             nursery.start_soon(ask, leader)
-    return {group: None if group in unknown else held[group] for group in places}
+    return {group: None if group in unknown else held[group] for group in places}, obstacles
 
 
-async def _held_at(admin: Admin, leader: int, places: Mapping[str, Iterable[Place]]) -> dict[str, int]:
-    """The records in flight by group, as far as this leader tells."""
+async def _ask_leader(admin: Admin, leader: int, places: Mapping[str, Iterable[Place]]) -> InFlightAnswer:
+    """The answer is empty if this leader does not tell."""
     new = InFlightQuestion
     groups = [
         new.DescribeShareGroupOffsetsRequestGroup(
@@ -114,10 +124,6 @@ async def _held_at(admin: Admin, leader: int, places: Mapping[str, Iterable[Plac
         )
         for group, led in places.items()
     ]
-    with trio.move_on_after(_LEADER_SECONDS):
-        try:
-            answer = await admin.cluster.ask(new(groups=groups), InFlightAnswer, broker=leader)
-        except ClientError:
-            return {}
-        return {group.group_id: count for group, count in zip(answer.groups, answer.in_flight, strict=False)}
-    return {}
+    with trio.move_on_after(_LEADER_SECONDS), suppress(ClientError):
+        return await admin.cluster.ask(new(groups=groups), InFlightAnswer, broker=leader)
+    return InFlightAnswer()

@@ -7,7 +7,9 @@ import pytest
 from barnabas.broker.channels.peer_channels import PeerUnavailable
 from barnabas.broker.shares import dead_letters
 from barnabas.broker.shares.dead_letters import DeadLetters
-from tests.cluster.shares.queues import BROKER, new_queue
+from barnabas.client.admin import Admin
+from barnabas.operations.doctor.diagnosis import diagnose
+from tests.cluster.shares.queues import BROKER, TOPIC, new_queue
 from tests.support.clusters.in_process import until
 from tests.support.clusters.share_requests import ACCEPT, REJECT, RELEASE
 
@@ -65,7 +67,9 @@ async def test_copies_fill_several_batches_and_one_that_is_too_large_is_left_out
 
 
 @pytest.mark.parametrize(("name", "configs"), [("dlq.jobs", {}), ("other", OPT_IN), ("dlq.missing", None)])
-async def test_nothing_is_written_to_a_topic_that_the_settings_do_not_allow(tmp_path, name, configs):
+async def test_records_wait_for_a_topic_that_the_settings_do_not_allow_until_the_group_names_none(
+    tmp_path, name, configs
+):
     async with new_queue(tmp_path) as queue:
         if configs is not None:
             await queue.cluster.create_topic(name, 1, 1, **configs)
@@ -74,9 +78,35 @@ async def test_nothing_is_written_to_a_topic_that_the_settings_do_not_allow(tmp_
         a = await queue.member("a")
         await a.fetch()
         await a.acknowledge((0, 1, REJECT))
+        await until(lambda: bool(queue.shares().dead_letters.obstacles))
+        assert (await queue.state("summarize")).start_offset == 0
+        await queue.configure(errors_deadletterqueue_topic_name="")
         await passed(queue, 2)
         assert queue.shares().statistics.lost_dead_letters == 2
         assert queue.parts().image().topics.by_name(name) is None if configs is None else not letters(queue, name)
+
+
+async def test_a_refused_letter_waits_and_the_doctor_says_why(tmp_path):
+    async with new_queue(tmp_path) as queue:
+        await queue.cluster.create_topic("dlq.jobs", 1, 1, cleanup_policy="compact", **OPT_IN)
+        await queue.configure(errors_deadletterqueue_topic_name="dlq.jobs")
+        await queue.put(2)
+        listener = queue.cluster.brokers[1].handle.listeners[0]
+        async with Admin(f"{listener.host}:{listener.port}") as admin:
+
+            async def problems():
+                return [each.problem for each in (await diagnose(admin)).findings if each.check == "lost-dead-letters"]
+
+            await admin.alter_share_group_offsets("g", {("jobs", 0): 0})
+            a = await queue.member("a")
+            await a.fetch()
+            await a.acknowledge((0, 1, REJECT))
+            await until(lambda: bool(queue.shares().dead_letters.obstacles))
+            [problem] = await problems()
+            assert "dlq.jobs gets no letters: INVALID_RECORD" in problem
+            await queue.configure(TOPIC, "dlq.jobs", cleanup_policy="delete")
+            await passed(queue, 2)
+            assert (len(letters(queue)), await problems()) == (2, [])
 
 
 async def test_a_letter_that_was_not_written_before_a_crash_is_written_after_it(tmp_path, monkeypatch):

@@ -1,4 +1,4 @@
-"""Finds share groups that name a dead-letter topic to which the brokers may not write."""
+"""Finds share groups whose dead letters wait, or would have to."""
 
 from __future__ import annotations
 
@@ -21,16 +21,25 @@ def check(seen: Examination) -> Iterator[Finding]:
         if not (topic := settings.get(_NAME)):
             continue
         obstacles = (_obstacle(seen, group, topic, broker) for broker in seen.broker_configs.values())
-        if (found := next(filter(None, obstacles), None)) is not None:
+        if (found := next(filter(None, obstacles), None) or _reported(seen, group)) is not None:
             problem, advice = found
             yield Finding(
                 Severity.ERROR,
                 "lost-dead-letters",
                 f"group {group}",
                 f"its dead-letter topic {topic} {problem}",
-                "the group drops the records that are rejected or have used all their deliveries",
+                "records that fail wait for their letters, and soon hold up their partitions; Apache Kafka drops them",
                 advice,
             )
+
+
+def _reported(seen: Examination, group: str) -> tuple[str, str] | None:
+    """What a leader has met when it tried."""
+    progress = seen.snapshot.share_groups.get(group)
+    if progress is None or progress.letter_obstacle is None:
+        return None
+    advice = f"remove that cause, or name another topic: barnabas config alter group {group} --set {_NAME}=TOPIC"
+    return f"gets no letters: {progress.letter_obstacle}", advice
 
 
 def _obstacle(seen: Examination, group: str, topic: str, broker: _Settings) -> tuple[str, str] | None:
