@@ -11,7 +11,7 @@ from barnabas.broker.cleanup.wiring import wire_cleanup
 from barnabas.broker.client_metrics.wiring import wire_client_metrics
 from barnabas.broker.context import BrokerContext
 from barnabas.broker.groups.late_requests import LateRequests
-from barnabas.broker.groups.wiring import wire_groups, wire_offsets_and_lags
+from barnabas.broker.groups.wiring import wire_cut_offsets, wire_groups, wire_offsets_and_lags
 from barnabas.broker.handler_config import HandlerConfig
 from barnabas.broker.log_directories import LogDirectories
 from barnabas.broker.log_dirs.wiring import LogDirs
@@ -59,7 +59,8 @@ class BrokerParts(BrokerContext):
         self.topic_creation: Final = AutoTopicCreation(self.forwarder, self.spawn, settings, self.cache, self.audit)
         self.share_state: Final = ShareStateParts(self, self.topic_creation)
         self.groups: Final = wire_groups(self)
-        self.share_offsets: Final = wire_offsets_and_lags(self, self.groups, self.share_state.client)
+        self.cut_offsets: Final = wire_cut_offsets(self)
+        self.share_offsets: Final = wire_offsets_and_lags(self, self.groups, self.share_state.client, self.cut_offsets)
         self.late_requests: Final = LateRequests(self.groups)
         self.transactions: Final = Transactions(self, self.groups)
         self.share_delivery: Final = ShareDelivery(self, self.share_state.client, self.forwarder)

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
+    from barnabas.metadata.log_cuts import Cut
     from barnabas.protocol.errors import WireError
     from barnabas.replicated.share_state.values import ShareKey, ShareState, StateSummary, StateWrite
 
@@ -30,8 +31,14 @@ class ShareStates(Protocol):
         """
         ...
 
-    def read(self, key: ShareKey, leader_epoch: int, then: Callable[[ShareState | WireError], None]) -> None:
-        """Read the state, and fence the leaders of earlier epochs.
+    def read(
+        self,
+        key: ShareKey,
+        leader_epoch: int,
+        then: Callable[[ShareState | WireError], None],
+        cuts: tuple[Cut, ...] = (),
+    ) -> None:
+        """Read the state, and fence the leaders of earlier epochs. State that is older than a cut ends there.
 
         FENCED_LEADER_EPOCH if a later leader has read it. INVALID_REQUEST if it was not initialised.
         """

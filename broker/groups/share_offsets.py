@@ -14,7 +14,9 @@ from weakref import WeakValueDictionary
 
 import msgspec
 import trio
+from msgspec.structs import replace
 
+from barnabas.broker.groups.cut_offsets import CutOffsets, Position
 from barnabas.broker.groups.partition_ends import ends_of
 from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -60,12 +62,14 @@ class ShareOffsets:
         states: ShareStates,
         image: Callable[[], MetadataImage],
         peers: PeerChannels,
+        cuts: CutOffsets,
         spawn: Callable[..., None],
     ) -> None:
         self._groups: Final = groups
         self._states: Final = states
         self._image: Final = image
         self._peers: Final = peers
+        self._cuts: Final = cuts
         self._spawn: Final = spawn
         self._turns: Final[WeakValueDictionary[str, trio.Lock]] = WeakValueDictionary()
         self._initializing: Final[dict[str, trio.Event]] = {}
@@ -154,9 +158,26 @@ class ShareOffsets:
         if image.topics.by_name(SHARE_STATE_TOPIC) is None:  # a call would create it, for a user who may only look
             return dict.fromkeys(existing, Progress())
         summaries: dict[ShareKey, StateSummary | WireError] = await _gathered(existing, self._states.summarize)
+        await self._heed_cuts(summaries, image)
         named = {key: (topics[key.topic_id].name, key.partition) for key in existing if _has_lag(summaries[key])}
         ends = await ends_of(named.values(), image, self._peers)
         return {key: _progress(summaries[key], ends[named[key]] if key in named else None) for key in existing}
+
+    async def _heed_cuts(self, summaries: dict[ShareKey, StateSummary | WireError], image: MetadataImage) -> None:
+        """The stored state moves back only when a leader next reads it."""
+        stored = {key: each for key, each in summaries.items() if isinstance(each, StateSummary)}
+        older = {
+            key: Position(partition, each.start_offset, each.leader_epoch)
+            for key, each in stored.items()
+            for partition in [image.topics.by_id[key.topic_id].partitions[key.partition]]
+            if each.start_offset > 0 and partition.cut_epoch > each.leader_epoch
+        }
+        left = await self._cuts.left_of(older) if older else {}
+        for key, position in older.items():
+            if key not in left:
+                summaries[key] = WireError(ErrorCode.LEADER_NOT_AVAILABLE)
+            elif left[key] < position.offset:
+                summaries[key] = replace(stored[key], start_offset=left[key], delivery_complete_count=0)
 
 
 def first_error(outcomes: Iterable[WireError | None]) -> WireError | None:

@@ -12,6 +12,7 @@ from barnabas.broker.coordinators.coordinators import Coordinators
 from barnabas.broker.coordinators.kinds import group_kind
 from barnabas.broker.coordinators.settings import check_assignment_interval
 from barnabas.broker.coordinators.statistics import GroupStatistics, add_group_metrics
+from barnabas.broker.groups.cut_offsets import CutOffsets
 from barnabas.broker.groups.lag import GroupLags, add_lag_metrics, consumer_lags, share_lags
 from barnabas.broker.groups.share_offsets import ShareOffsets
 from barnabas.broker.reconfiguration import (
@@ -38,12 +39,19 @@ def wire_groups(context: BrokerContext) -> Coordinators[GroupCoordinator]:
     return groups
 
 
+def wire_cut_offsets(context: BrokerContext) -> CutOffsets:
+    """Returns the part that moves positions back after a log was cut."""
+    cuts = CutOffsets(context.image, context.channels_to_brokers("cuts"))
+    context.on_delta(cuts.apply_delta)
+    return cuts
+
+
 def wire_offsets_and_lags(
-    context: BrokerContext, groups: Coordinators[GroupCoordinator], states: ShareStates
+    context: BrokerContext, groups: Coordinators[GroupCoordinator], states: ShareStates, cuts: CutOffsets
 ) -> ShareOffsets:
     """Returns the part that connects share groups with their state. The lags of all groups go to `/metrics`."""
     peers = context.channels_to_brokers("lags")
-    offsets = ShareOffsets(groups, states, context.image, peers, context.spawn)
+    offsets = ShareOffsets(groups, states, context.image, peers, cuts, context.spawn)
     most = context.settings.int("barnabas.metrics.max.group.lags")
     of_consumers = GroupLags(partial(consumer_lags, groups, context.cache, peers), trio.current_time, most)
     of_share_groups = GroupLags(partial(share_lags, groups, context.cache, offsets), trio.current_time, most)

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 import trio
 
 from barnabas.broker.channels.peer_channels import PeerUnavailable
+from barnabas.metadata.log_cuts import Cut
 from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.share_state.batches import joined
@@ -108,8 +109,14 @@ class ShareStateClient:
     ) -> None:
         self._begin(Initialize(key, state_epoch, start_offset), then)
 
-    def read(self, key: ShareKey, leader_epoch: int, then: Callable[[ShareState | WireError], None]) -> None:
-        self._begin(Read(key, leader_epoch), then)
+    def read(
+        self,
+        key: ShareKey,
+        leader_epoch: int,
+        then: Callable[[ShareState | WireError], None],
+        cuts: tuple[Cut, ...] = (),
+    ) -> None:
+        self._begin(Read(key, leader_epoch, cuts), then)
 
     def write(self, key: ShareKey, change: StateWrite, then: Callable[[WireError | None], None]) -> None:
         self._begin(Write(key, change), then)

@@ -92,6 +92,9 @@ def outcomes_in(response: Any, group_id: str) -> dict[ShareKey, Outcome]:
 def _fields_of_call(call: Call, api: _Api) -> dict[str, Any]:
     if isinstance(call, Write):
         return _with_batches(asdict(call.change), api.request.StateBatch)
+    if isinstance(call, Read):
+        cuts = [api.request.Cut(epoch=epoch, offset=offset) for epoch, offset in call.cuts]
+        return {"leader_epoch": call.leader_epoch, "cuts": cuts}
     return {name: value for name, value in asdict(call).items() if name != "key"}
 
 
@@ -103,7 +106,7 @@ def _call(kind: type[Call], key: ShareKey, entry: Any) -> Call:
     if kind is Initialize:
         return Initialize(key, entry.state_epoch, entry.start_offset)
     if kind is Read:
-        return Read(key, entry.leader_epoch)
+        return Read(key, entry.leader_epoch, tuple((cut.epoch, cut.offset) for cut in entry.cuts))
     return Summarize(key) if kind is Summarize else Delete(key)
 
 

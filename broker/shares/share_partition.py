@@ -20,6 +20,7 @@ from barnabas.broker.partitions.partition import NO_EPOCH, Partition
 from barnabas.broker.partitions.remote_logs import NotDownloaded
 from barnabas.broker.shares.ledger import Claim, Ledger, Rules, Write
 from barnabas.broker.shares.log_reader import LogReader, NotInMemory, extend
+from barnabas.metadata.log_cuts import Cut, cuts_after
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.replicated.share_state.values import NO_START_OFFSET, ShareKey, ShareState, StateWrite
@@ -55,6 +56,8 @@ class ShareHost(Protocol):
     def settings_of(self, group_id: str) -> ShareGroupSettings: ...
 
     def rules_of(self, group_id: str) -> Rules: ...
+
+    def cuts_of(self, partition: Partition) -> tuple[Cut, ...]: ...
 
     def send_dead_letters(self, share: SharePartition) -> None:
         """Write the ledger's dead letters until there are no more, unless that is under way."""
@@ -300,7 +303,7 @@ class SharePartition:
         if has_paused or (self._wants_check and self.members):
             self._is_calling, self._wants_check = True, False
             self._checks_begun += 1
-            self._host.states.read(self.key, self._leader_epoch, self._checked)
+            self._host.states.read(self.key, self._leader_epoch, self._checked, self._host.cuts_of(self.partition))
         elif ledger is not None and ledger.has_decisions:
             self._write(ledger)
         elif not self.members and (ledger is None or not (ledger.locked or ledger.dead_letters())):
@@ -440,7 +443,8 @@ class SharePartition:
             except WireError as error:
                 self.close(error)
                 return False
-            if partition.leader_epoch > self._leader_epoch + 1:  # another broker may have led in between
+            passed = partition.leader_epoch - self._leader_epoch  # after two, another broker may have led in between
+            if passed > 1 or (passed and cuts_after(self._host.cuts_of(partition), self._leader_epoch)):
                 self.close(WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER))
             self._leader_epoch = partition.leader_epoch
         return self.error is None

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, cast
 
-from barnabas.broker.partitions.partition import NO_EPOCH
+from barnabas.broker.partitions.partition import NO_EPOCH, Partition
 from barnabas.broker.partitions.purgatory import TimedPurgatory
 from barnabas.broker.shares.dead_letters import DeadLetters
 from barnabas.broker.shares.ledger import Rules
 from barnabas.broker.shares.sessions import Member, PartitionKey, Session, Sessions, Wanted
 from barnabas.broker.shares.share_partition import SharePartition
+from barnabas.metadata.log_cuts import AT_EPOCH_START, Cut
 from barnabas.metadata.share_settings import ShareGroupSettings, ShareSettings
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.share_state.values import ShareKey
@@ -58,6 +59,15 @@ class Shares:
             max_locks=settings.partition_max_record_locks,
             may_renew=settings.renew_acknowledge_enable,
             has_dead_letters=bool(settings.dead_letter_topic) and self.image().features.has_dead_letter_topics,
+        )
+
+    def cuts_of(self, partition: Partition) -> tuple[Cut, ...]:
+        """The cuts of a partition that this broker leads, with their offsets."""
+        state = self.image().topics.partition(*partition.key)
+        return tuple(
+            (epoch, partition.log.end_offset_for_epoch(epoch - 1)[1] if offset == AT_EPOCH_START else offset)
+            for epoch, offset in (() if state is None else state.cuts)
+            if epoch <= partition.leader_epoch
         )
 
     def _apply_delta(self, delta: MetadataDelta, image: MetadataImage) -> None:

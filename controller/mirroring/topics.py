@@ -17,6 +17,8 @@ from barnabas.controller.mirroring.links import link_named
 from barnabas.controller.partitions.topics import check_count
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
+from barnabas.metadata.features import Release
+from barnabas.metadata.log_cuts import with_cut
 from barnabas.metadata.mirror_records import (
     MirrorLinkRecord,
     MirrorPartitionRecord,
@@ -122,10 +124,10 @@ def _recover(state: ControllerState, link: MirrorLinkRecord, topic: Topic, asked
             stopped, version=stopped.version + 1, stop_reason=StopReason.NONE, stop_offset=-1, stop_detail=""
         )
         match stopped.stop_reason:
-            case StopReason.DIVERGED if offset:
-                yield from _cut(topic, going, offset)
-            case StopReason.DIVERGED | StopReason.OUTRUN:
-                yield from _cut(topic, replace(going, source_epochs=()), offset)
+            case StopReason.DIVERGED:
+                yield from _cut(state, topic, going if offset else replace(going, source_epochs=()), offset)
+            case StopReason.OUTRUN:
+                yield from _cut(state, topic, replace(going, source_epochs=()), offset, replaces_records=False)
             case StopReason.UNREADABLE:
                 yield going
             case _:
@@ -146,13 +148,20 @@ def _adopt(state: ControllerState, link: MirrorLinkRecord, topic: Topic, asked: 
     yield MirrorTopicRecord(topic_id=topic.id, link=link.name, source_topic_id=asked.source_topic_id)
     for index, offset in sorted(offsets.items()):
         version = mirrors.partition(topic.id, index).version + 1
-        yield from _cut(topic, MirrorPartitionRecord(topic_id=topic.id, partition_id=index, version=version), offset)
+        yield from _cut(
+            state, topic, MirrorPartitionRecord(topic_id=topic.id, partition_id=index, version=version), offset
+        )
 
 
-def _cut(topic: Topic, record: MirrorPartitionRecord, offset: int) -> Iterator[MetadataRecord]:
+def _cut(
+    state: ControllerState, topic: Topic, record: MirrorPartitionRecord, offset: int, *, replaces_records: bool = True
+) -> Iterator[MetadataRecord]:
     partition = topic.partitions[record.partition_id]
-    yield replace(record, cut_offset=offset, cut_epoch=partition.leader_epoch + 1)
-    yield PartitionChangeRecord(topic_id=topic.id, partition_id=record.partition_id, leader=partition.leader)
+    epoch = partition.leader_epoch + 1
+    moves_groups = replaces_records and state.image.features.has_release(Release.FOURTH)
+    cuts = with_cut(partition.cuts, epoch, offset) if moves_groups else None
+    yield replace(record, cut_offset=offset, cut_epoch=epoch)
+    yield PartitionChangeRecord(topic_id=topic.id, partition_id=record.partition_id, leader=partition.leader, cuts=cuts)
 
 
 def _invalid(text: str) -> WireError:

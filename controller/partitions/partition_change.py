@@ -37,6 +37,7 @@ import msgspec
 from msgspec.structs import replace
 
 from barnabas.controller.partitions.reassignment_steps import completed
+from barnabas.metadata.log_cuts import with_cut
 from barnabas.metadata.records import (
     NO_LEADER,
     NO_LEADER_CHANGE,
@@ -66,6 +67,8 @@ class Rules(msgspec.Struct, frozen=True):
     min_isr: int
     elr_enabled: bool
     election: Election = Election.ONLINE
+    notes_cuts: bool = False
+    """Whether all coordinators date the positions that they store. Otherwise a new one would pass for an old one."""
 
 
 class _InSync(msgspec.Struct, frozen=True):
@@ -110,6 +113,9 @@ def change_partition(
     if not clean:
         recovery_state = LeaderRecoveryState.RECOVERING
     last_known_elr = _without(_only(_last_known(placed, leader, in_sync, rules), placed.replicas), emptied)
+    if rules.notes_cuts and not partition.blank and (not clean or damaged in in_sync.isr):
+        next_led = partition.leader_epoch + (2 if leader == NO_LEADER != partition.leader else 1)
+        placed = replace(placed, cuts=with_cut(partition.cuts, next_led))
     change = _record(partition, placed, leader, in_sync, last_known_elr, recovery_state)
     return _with_emptied(placed, change, in_sync.isr, emptied)
 
@@ -210,6 +216,7 @@ def _record(
         last_known_elr=_news(before.last_known_elr, last_known_elr),
         removed=_news(before.removed, removed),
         balancer_rate=_news(before.balancer_rate, placed.balancer_rate),
+        cuts=_news(before.cuts, placed.cuts),
         cancelled=_news(before.cancelled, placed.cancelled),
     )
     return None if change == none else change

@@ -24,15 +24,28 @@ class ReadShareGroupStateRequest(RequestMessage, kw_only=True):
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.READ_SHARE_GROUP_STATE
 
+    class Cut(Struct, kw_only=True):
+        """A struct of ReadShareGroupStateRequest."""
+
+        epoch: int = 0
+        offset: int = 0
+
+        FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
+            ("epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
+            ("offset", "int64", (0, 32767), None, None, -1, 0, False, True),
+        )
+
     class PartitionData(Struct, kw_only=True):
         """A struct of ReadShareGroupStateRequest."""
 
         partition: int = 0
         leader_epoch: int = 0
+        cuts: list[ReadShareGroupStateRequest.Cut] = []
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("leader_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
+            ("cuts", "[]Cut", (0, 32767), None, (0, 32767), 10000, (), True, True),
         )
 
     class ReadStateData(Struct, kw_only=True):

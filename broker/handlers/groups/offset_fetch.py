@@ -6,22 +6,25 @@ once. v9: the member that asks. v10: topics by id.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from barnabas.broker.groups.cut_offsets import CutOffsets, Position
 from barnabas.broker.handlers.groups.group_requests import Parts, submit
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
 from barnabas.protocol.types import ZERO_UUID
-from barnabas.replicated.answers import OnceWaiter, Waiter
-from barnabas.replicated.groups.offsets.fetch import without_offset
+from barnabas.replicated.answers import Decision, OnceWaiter, Waiter
+from barnabas.replicated.groups.offsets.fetch import epochs_before_cuts, without_offset
 from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:
     from barnabas.broker.handlers.groups.group_requests import GroupCoordinators
     from barnabas.broker.metadata.cache import MetadataCache
-    from barnabas.metadata.topics import TopicsImage
+    from barnabas.metadata.topics import PartitionImage, TopicsImage
+    from barnabas.replicated.groups.machine import GroupCoordinator
     from barnabas.server.requests.dispatch import Request
 
 _FIRST_VERSION_WITH_ERROR: Final = 2
@@ -34,15 +37,19 @@ _Topic = OffsetFetchResponse.OffsetFetchResponseTopics
 
 
 def make_handler(parts: BrokerParts) -> Handler:
-    return OffsetFetchHandler(parts.groups, parts.cache).handle
+    return OffsetFetchHandler(parts.groups, parts.cache, parts.cut_offsets, parts.spawn).handle
 
 
 class OffsetFetchHandler:
     """See the module's text."""
 
-    def __init__(self, coordinators: GroupCoordinators, cache: MetadataCache) -> None:
+    def __init__(
+        self, coordinators: GroupCoordinators, cache: MetadataCache, cuts: CutOffsets, spawn: Callable[..., None]
+    ) -> None:
         self._coordinators: Final = coordinators
         self._cache: Final = cache
+        self._cuts: Final = cuts
+        self._spawn: Final = spawn
 
     def handle(self, request: Request[OffsetFetchRequest]) -> None:
         """Each group's coordinator returns its offsets."""
@@ -55,12 +62,44 @@ class OffsetFetchHandler:
             self._ask(group, waiter, require_stable=require_stable)
 
     def _ask(self, group: _Wanted, waiter: Waiter, *, require_stable: bool) -> None:
-        submit(
-            self._coordinators,
-            group.group_id,
-            lambda machine, _, __: machine.handle_offset_fetch(group, waiter, require_stable=require_stable),
-            waiter,
+        older: dict[tuple[str, int], tuple[PartitionImage, int]] = {}
+
+        def decide(machine: GroupCoordinator, _now: float, _now_ms: int) -> Decision:
+            older.update(epochs_before_cuts(group, machine.offsets, self._cache.image.topics))
+            return machine.handle_offset_fetch(group, stored, require_stable=require_stable)
+
+        def reply(answer: _Group) -> None:
+            if older:
+                self._spawn(self._heed_cuts, answer, older, waiter, require_stable or group.topics is not None)
+            else:
+                waiter.reply(answer)
+
+        stored = OnceWaiter(reply, waiter.fail)
+        submit(self._coordinators, group.group_id, decide, stored)
+
+    async def _heed_cuts(
+        self, answer: _Group, older: dict[tuple[str, int], tuple[PartitionImage, int]], waiter: Waiter, is_reader: bool
+    ) -> None:
+        """While a cut is unknown, a reader must ask again, unless the offset has an epoch by which it can find out."""
+        entries = {
+            place: entry
+            for topic in answer.topics
+            for entry in topic.partitions
+            if (place := (topic.name, entry.partition_index)) in older and entry.committed_offset > 0
+        }
+        left = await self._cuts.left_of(
+            {
+                place: Position(older[place][0], each.committed_offset, older[place][1])
+                for place, each in entries.items()
+            }
         )
+        for place, entry in entries.items():
+            if place in left and left[place] < entry.committed_offset:
+                entry.committed_offset, entry.committed_leader_epoch = left[place], -1
+            elif place not in left and is_reader and entry.committed_leader_epoch < 0:
+                waiter.fail(WireError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS))
+                return
+        waiter.reply(answer)
 
     def _by_id(self, group: _Wanted, waiter: Waiter) -> Waiter:
         """Add the names to the topics of this request. Unknown ids get an error in the answer."""

@@ -164,6 +164,8 @@ class PartitionRecord(msgspec.Struct, frozen=True, kw_only=True):
     balancer_rate: int = 0
     cancelled: bool = False
     blank: bool = False
+    cuts: tuple[tuple[int, int], ...] = ()
+    """Where the log's end may have moved back: see `log_cuts.py`."""
 
 
 class ConfigRecord(msgspec.Struct, frozen=True, kw_only=True):
@@ -202,6 +204,7 @@ class PartitionChangeRecord(msgspec.Struct, frozen=True, kw_only=True):
     balancer_rate: int | None = None
     cancelled: bool | None = None
     blank: bool | None = None
+    cuts: tuple[tuple[int, int], ...] | None = None
 
 
 class RemoveTopicRecord(msgspec.Struct, frozen=True, kw_only=True):

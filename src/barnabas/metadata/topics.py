@@ -17,6 +17,7 @@ from typing import TypeVar
 import msgspec
 from pyroaring import BitMap
 
+from barnabas.metadata.log_cuts import Cut
 from barnabas.metadata.maps import Map
 from barnabas.metadata.records import (
     DIRECTORY_LOST,
@@ -51,6 +52,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     leader_recovery_state: int
     leader_epoch: int
     partition_epoch: int
+    cuts: tuple[Cut, ...] = ()
     emptied: tuple[int, ...] = ()
     removed: tuple[int, ...] = ()
     balancer_rate: int = 0
@@ -85,6 +87,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             leader_recovery_state=record.leader_recovery_state,
             leader_epoch=record.leader_epoch,
             partition_epoch=record.partition_epoch,
+            cuts=record.cuts,
             emptied=record.emptied,
             removed=record.removed,
             balancer_rate=record.balancer_rate,
@@ -109,6 +112,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             leader_recovery_state=self.leader_recovery_state,
             leader_epoch=self.leader_epoch,
             partition_epoch=self.partition_epoch,
+            cuts=self.cuts,
             emptied=self.emptied,
             removed=self.removed,
             balancer_rate=self.balancer_rate,
@@ -137,6 +141,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             ),
             leader_epoch=self.leader_epoch + 1 if has_leader else self.leader_epoch,
             partition_epoch=self.partition_epoch + 1,
+            cuts=_changed(change.cuts, self.cuts),
             emptied=_changed(change.emptied, self.emptied),
             removed=_changed(change.removed, self.removed),
             balancer_rate=_changed(change.balancer_rate, self.balancer_rate),
@@ -149,6 +154,16 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     def key(self) -> PartitionKey:
         """The topic's id and the partition's index."""
         return self.topic_id, self.index
+
+    @property
+    def past_cuts(self) -> list[Cut]:
+        """The cuts whose leader epochs have begun."""
+        return [cut for cut in self.cuts if cut[0] <= self.leader_epoch]
+
+    @property
+    def cut_epoch(self) -> int:
+        """The leader epoch of the last of them, or 0. A position that is stored now is at least that new."""
+        return max((epoch for epoch, _ in self.past_cuts), default=0) if self.cuts else 0
 
     @property
     def preferred_leader(self) -> int:

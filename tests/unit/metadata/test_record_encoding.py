@@ -208,6 +208,7 @@ def test_field_numbers_never_change() -> None:
             "balancer_rate",
             "cancelled",
             "blank",
+            "cuts",
         ],
         "PartitionChangeRecord": [
             "partition_id",
@@ -226,6 +227,7 @@ def test_field_numbers_never_change() -> None:
             "balancer_rate",
             "cancelled",
             "blank",
+            "cuts",
         ],
         "Endpoint": ["name", "host", "port", "security_protocol"],
     }

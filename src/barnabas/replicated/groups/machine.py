@@ -218,7 +218,9 @@ class GroupCoordinator:
         # If a client gave up its membership while the broker was stalled, its last commit may still arrive.
         if isinstance(group, ClassicGroup) and now >= self._contact_until:
             self._members.committed(group, request.member_id, now)
-        return offsets_commit.commit(request, check, self._config, waiter, Draft(now, now_ms, self._tell))
+        return offsets_commit.commit(
+            request, check, self._config, self._image().topics, waiter, Draft(now, now_ms, self._tell)
+        )
 
     def handle_txn_offset_commit(
         self, request: TxnOffsetCommitRequest, caller: Caller, waiter: Waiter, now: float, now_ms: int
@@ -227,7 +229,9 @@ class GroupCoordinator:
         if not request.group_id:
             raise WireError(ErrorCode.INVALID_GROUP_ID)
         check = offsets_commit.check_txn_commit(request, self.groups.get(request.group_id), caller.version)
-        return offsets_commit.txn_commit(request, check, self._config, waiter, Draft(now, now_ms, self._tell))
+        return offsets_commit.txn_commit(
+            request, check, self._config, self._image().topics, waiter, Draft(now, now_ms, self._tell)
+        )
 
     def handle_offset_fetch(
         self, request: OffsetFetchRequest.OffsetFetchRequestGroup, waiter: Waiter, *, require_stable: bool

@@ -9,6 +9,7 @@ from typing import TypeAlias
 
 import msgspec
 
+from barnabas.metadata.log_cuts import Cut
 from barnabas.protocol.errors import WireError
 from barnabas.replicated.share_state.values import ShareKey, ShareState, StateSummary, StateWrite
 
@@ -22,6 +23,7 @@ class Initialize(msgspec.Struct, frozen=True):
 class Read(msgspec.Struct, frozen=True):
     key: ShareKey
     leader_epoch: int
+    cuts: tuple[Cut, ...] = ()
 
 
 class Write(msgspec.Struct, frozen=True):

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 from msgspec.structs import replace
 
+from barnabas.metadata.log_cuts import within_cuts
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.share_snapshot_key import ShareSnapshotKey
 from barnabas.protocol.messages.share_snapshot_value import ShareSnapshotValue
@@ -35,6 +36,7 @@ from barnabas.replicated.share_state.batches import combine
 from barnabas.replicated.share_state.calls import Call, Delete, Initialize, Read, Summarize, Write
 from barnabas.replicated.share_state.stored import Stored, snapshot, tombstone, update
 from barnabas.replicated.share_state.values import (
+    ACKNOWLEDGED,
     ARCHIVED,
     AVAILABLE,
     NO_COUNT,
@@ -49,6 +51,7 @@ from barnabas.replicated.share_state.values import (
 if TYPE_CHECKING:
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
+    from barnabas.metadata.topics import PartitionImage
 
 _AT_ONCE: Final = 500
 """The most snapshots or tombstones of one timed decision."""
@@ -101,8 +104,8 @@ class ShareCoordinator:
             match call:
                 case Write(key, change):
                     records.append(self._write(key, change, now_ms))
-                case Read(key, leader_epoch):
-                    outcome = self._read(key, leader_epoch, records, now_ms)
+                case Read():
+                    outcome = self._read(call, records, now_ms)
                 case Initialize():
                     records += self._initialize(call, now_ms)
                 case Summarize(key):
@@ -118,18 +121,23 @@ class ShareCoordinator:
         known = self.states.get(call.key)
         if known is not None and known.state_epoch > call.state_epoch:
             raise WireError(ErrorCode.FENCED_STATE_EPOCH)
-        self._check_exists(call.key)
+        cut_epoch = self._check_exists(call.key).cut_epoch
         has_start = call.start_offset != NO_START_OFFSET
         if known is not None and known.state_epoch == call.state_epoch and not has_start:
             return []  # A late copy of the first call. It would make the group skip to the end of the log.
         epoch = 0 if known is None else known.snapshot_epoch + 1
-        state = Stored(epoch, call.state_epoch, 0, call.start_offset, 0 if has_start else NO_COUNT, now_ms, [])
+        state = Stored(epoch, call.state_epoch, cut_epoch, call.start_offset, 0 if has_start else NO_COUNT, now_ms, [])
         return [snapshot(call.key, state, now_ms)]
 
-    def _read(self, key: ShareKey, leader_epoch: int, records: list[CoordinatorRecord], now_ms: int) -> ShareState:
+    def _read(self, call: Read, records: list[CoordinatorRecord], now_ms: int) -> ShareState:
+        key, leader_epoch = call.key, call.leader_epoch
         state = self._for_leader(key, leader_epoch, "Read")
         self._check_exists(key)
-        if leader_epoch != state.leader_epoch:
+        end = state.batches[-1].last_offset + 1 if state.batches else state.start_offset
+        if (left := within_cuts(end, state.leader_epoch, call.cuts)) < end:
+            state = _cut_at(state, left, leader_epoch)
+            records.append(snapshot(key, state, now_ms))
+        elif leader_epoch != state.leader_epoch:
             nothing = StateWrite(state.state_epoch, leader_epoch, state.start_offset, state.delivery_complete_count, ())
             records.append(self._changed(key, state, nothing, leader_epoch, now_ms))
         return ShareState(state.state_epoch, state.start_offset, tuple(state.batches))
@@ -169,9 +177,11 @@ class ShareCoordinator:
             raise WireError(ErrorCode.FENCED_LEADER_EPOCH)
         return state
 
-    def _check_exists(self, key: ShareKey) -> None:
-        if self._image().topics.partition(key.topic_id, key.partition) is None:
+    def _check_exists(self, key: ShareKey) -> PartitionImage:
+        partition = self._image().topics.partition(key.topic_id, key.partition)
+        if partition is None:
             raise WireError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        return partition
 
     # Timed work
 
@@ -279,12 +289,32 @@ class ShareCoordinator:
         return []
 
 
+def _cut_at(state: Stored, end: int, leader_epoch: int) -> Stored:
+    """The state without what it says about the offsets from `end` on."""
+    kept = [
+        replace(each, last_offset=min(each.last_offset, end - 1)) for each in state.batches if each.first_offset < end
+    ]
+    complete = sum(
+        each.last_offset + 1 - each.first_offset for each in kept if each.delivery_state in (ACKNOWLEDGED, ARCHIVED)
+    )
+    return replace(
+        state,
+        snapshot_epoch=state.snapshot_epoch + 1,
+        leader_epoch=leader_epoch,
+        start_offset=min(state.start_offset, end),
+        delivery_complete_count=min(complete, state.delivery_complete_count),
+        batches=kept,
+    )
+
+
 def _check_numbers(call: Call) -> None:
     if call.key.partition < 0:
         raise _negative("partition id")
     numbers = call.change if isinstance(call, Write) else call
     if isinstance(numbers, StateWrite | Read) and numbers.leader_epoch < 0:
         raise _negative("leader epoch")
+    if isinstance(numbers, Read) and any(offset < 0 for _, offset in numbers.cuts):
+        raise _negative("offset of a cut")
     if isinstance(numbers, StateWrite | Initialize) and numbers.state_epoch < 0:
         raise _negative("state epoch")
     if isinstance(numbers, StateWrite) and any(each.first_offset > each.last_offset for each in numbers.batches):

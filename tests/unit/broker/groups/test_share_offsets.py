@@ -23,7 +23,7 @@ class World:
         self.h = ShareHarness(t=2)
         self.h.change(TopicRecord(name=SHARE_STATE_TOPIC, topic_id=b"s" * 16))
         self.coordinators = FakeCoordinators(self.h)
-        self.offsets = ShareOffsets(self.coordinators, self, lambda: self.h.image, self, nursery.start_soon)
+        self.offsets = ShareOffsets(self.coordinators, self, lambda: self.h.image, self, None, nursery.start_soon)
         self.keys = [ShareKey("g", self.h.id_of("t"), index) for index in range(2)]
         self.states, self.held, self.error = {}, None, None
 

@@ -53,7 +53,7 @@ class House:
             ListGroupsHandler(groups),
             DeleteGroupsHandler(groups, share_offsets=None, spawn=None),
             OffsetCommitHandler(groups, cache),
-            OffsetFetchHandler(groups, cache),
+            OffsetFetchHandler(groups, cache, None, None),
             OffsetDeleteHandler(groups, cache),
         ]
         self.handlers = {type(handler).__name__.removesuffix("Handler"): handler for handler in handlers}

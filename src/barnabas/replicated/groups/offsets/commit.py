@@ -11,6 +11,7 @@ from contextlib import contextmanager, nullcontext
 from functools import partial
 from typing import Final
 
+from barnabas.metadata.topics import TopicsImage
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from barnabas.protocol.messages.offset_commit_key import OffsetCommitKey
@@ -40,7 +41,12 @@ def check_commit(request: OffsetCommitRequest, group: Group | None, version: int
 
 
 def commit(
-    request: OffsetCommitRequest, check: CheckPartition | None, config: GroupConfig, waiter: Waiter, draft: Draft
+    request: OffsetCommitRequest,
+    check: CheckPartition | None,
+    config: GroupConfig,
+    topics: TopicsImage,
+    waiter: Waiter,
+    draft: Draft,
 ) -> Decision:
     """Write an offset for each partition, unless its metadata is too large."""
     group_id, now_ms, max_size = request.group_id, draft.now_ms, config.max_metadata_size
@@ -64,6 +70,7 @@ def commit(
                     metadata=metadata,
                     commit_timestamp=now_ms,
                     expire_timestamp=expire_ms,
+                    cut_epoch=_cut_epoch(topics, topic.topic_id, index) if expire_ms < 0 else 0,
                     topic_id=topic.topic_id,
                 )
                 records.append(Record(OffsetCommitKey(group=group_id, topic=topic.name, partition=index), value))
@@ -73,6 +80,11 @@ def commit(
     draft.tell(OffsetsCommitted(group_id, len(records)))
     draft.answer(waiter, response)
     return draft.decision()
+
+
+def _cut_epoch(topics: TopicsImage, topic_id: bytes, index: int) -> int:
+    partition = topics.partition(topic_id, index)
+    return 0 if partition is None else partition.cut_epoch
 
 
 def check_txn_commit(request: TxnOffsetCommitRequest, group: Group | None, version: int) -> CheckPartition | None:
@@ -107,7 +119,12 @@ def _generations() -> Iterator[None]:
 
 
 def txn_commit(
-    request: TxnOffsetCommitRequest, check: CheckPartition | None, config: GroupConfig, waiter: Waiter, draft: Draft
+    request: TxnOffsetCommitRequest,
+    check: CheckPartition | None,
+    config: GroupConfig,
+    topics: TopicsImage,
+    waiter: Waiter,
+    draft: Draft,
 ) -> Decision:
     """Write an offset for each partition. It counts once the producer's transaction is committed."""
     response = TxnOffsetCommitResponse()
@@ -126,6 +143,7 @@ def txn_commit(
                     leader_epoch=partition.committed_leader_epoch,
                     metadata=metadata,
                     commit_timestamp=draft.now_ms,
+                    cut_epoch=_cut_epoch(topics, topic.topic_id, partition.partition_index),
                     topic_id=topic.topic_id,
                 )
                 key = OffsetCommitKey(group=request.group_id, topic=topic.name, partition=partition.partition_index)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from barnabas.metadata.topics import PartitionImage, TopicsImage
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
 from barnabas.protocol.types import ZERO_UUID
@@ -48,6 +49,24 @@ def fetch_offsets(
                 committed = None
             topic.partitions.append(_partition(index, committed))
     return answer
+
+
+def epochs_before_cuts(
+    request: OffsetFetchRequest.OffsetFetchRequestGroup, offsets: Offsets, topics: TopicsImage
+) -> dict[tuple[str, int], tuple[PartitionImage, int]]:
+    """The wanted partitions that were cut since the group's commit, each with the leader epoch of that commit.
+
+    An offset with a retention time of its own is stored in a format that has no room for an epoch.
+    """
+    named = ((topic.name, index) for topic in request.topics or () for index in topic.partition_indexes)
+    found: dict[tuple[str, int], tuple[PartitionImage, int]] = {}
+    for name, index in offsets.keys_of_group(request.group_id) if request.topics is None else named:
+        partition = topics.partition(topics.ids.get(name, ZERO_UUID), index)
+        if partition is not None and partition.cuts and (committed := offsets.get(request.group_id, name, index)):
+            epoch = max(committed.value.cut_epoch, committed.value.leader_epoch)
+            if partition.cut_epoch > epoch and committed.value.expire_timestamp < 0:
+                found[name, index] = partition, epoch
+    return found
 
 
 def _all(group_id: str, offsets: Offsets, *, require_stable: bool) -> list[_Topic]:

@@ -1,0 +1,33 @@
+"""The rule for every kind of group after a log's end has moved back. Pure.
+
+New records then get offsets that a group may have passed. So the controller notes each leader epoch that may begin with
+a shorter log, and **a position that is older than such a cut counts only up to the cut**. If the log has lost nothing,
+no reader is beyond the cut, and nobody moves.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final, TypeAlias
+
+Cut: TypeAlias = tuple[int, int]
+"""A leader epoch, and the offset from which its log may have other records than before."""
+
+AT_EPOCH_START: Final = -1
+"""In place of the offset after an election: it is where the epoch begins, which only the leader's log knows."""
+_MOST: Final = 32
+
+
+def with_cut(cuts: tuple[Cut, ...], epoch: int, offset: int = AT_EPOCH_START) -> tuple[Cut, ...]:
+    """A partition's latest cuts, with one more."""
+    return cuts if (epoch, offset) in cuts else (*cuts, (epoch, offset))[-_MOST:]
+
+
+def cuts_after(cuts: Iterable[Cut], epoch: int) -> list[Cut]:
+    """The cuts that concern a position which was stored in this leader epoch."""
+    return [cut for cut in cuts if cut[0] > epoch]
+
+
+def within_cuts(position: int, epoch: int, cuts: Iterable[Cut]) -> int:
+    """What is left of a position that was stored in this leader epoch. The cuts must have their offsets."""
+    return min([position, *(offset for _, offset in cuts_after(cuts, epoch))])
