@@ -51,6 +51,12 @@ def manifests(**more: object) -> list[Object]:
     ]
 
 
+def restored(item: Object, namespace: str) -> Object:
+    """The object as a backup tool puts it back: without its uid, owners and status."""
+    metadata = {key: value for key, value in item["metadata"].items() if key in ("name", "labels", "annotations")}
+    return {key: item[key] for key in item.keys() - {"status"}} | {"metadata": metadata | {"namespace": namespace}}
+
+
 class Shop:
     """Each wait fails at once if a client has failed, or if a node or the operator has crashed."""
 

@@ -17,6 +17,9 @@ REVISION: Final = f"{GROUP}/revision"
 CLUSTER_ID: Final = f"{GROUP}/cluster-id"
 ROLES: Final = f"{GROUP}/roles"
 """On a claim: the roles of its node. It is empty once the node has left."""
+NAMESPACE: Final = f"{GROUP}/namespace"
+"""On a claim: where its cluster runs. A restored copy keeps it."""
+RESTORE_PAGE: Final = "docs/kubernetes/restore.md"
 
 
 def labels(cluster: str) -> dict[str, str]:

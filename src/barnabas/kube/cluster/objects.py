@@ -18,6 +18,7 @@ from barnabas.kube.api.objects import (
     VOLUME_CLAIM,
     Object,
     ObjectType,
+    annotations_of,
     has_labels,
     key_of,
     labels_of,
@@ -153,6 +154,10 @@ class ClusterObjects:
                     self._no_start[member.id] = self.problems[-1]
             elif not has_labels(live, self._layout.labels(member)):
                 self._no_start[member.id] = f"the claim {key.name} exists, and does not belong to this cluster"
+            elif (home := annotations_of(live).get(names.NAMESPACE, key.namespace)) != key.namespace:
+                self._no_start[member.id] = (
+                    f"the claim {key.name} comes from the namespace {home}. See {names.RESTORE_PAGE}"
+                )
             elif "deletionTimestamp" in live["metadata"]:
                 self._no_start[member.id] = f"the claim {key.name} is being deleted, and goes when its pod does"
                 self.warnings.append(self._no_start[member.id])

@@ -9,8 +9,8 @@ from msgspec import to_builtins
 from msgspec.structs import replace
 
 from barnabas.kube.api.errors import ApiError, NotOurs
-from barnabas.kube.api.objects import CONFIG_MAP, Object, has_labels, key_of
-from barnabas.kube.cluster import names, pods, record
+from barnabas.kube.api.objects import CONFIG_MAP, Object, annotations_of, has_labels, key_of
+from barnabas.kube.cluster import adoption, names, pods, record
 from barnabas.kube.cluster.acceptance import accept
 from barnabas.kube.cluster.listeners import Addresses
 from barnabas.kube.cluster.members import Member
@@ -37,9 +37,10 @@ class RecordStore:
         if stored and not has_labels(stored, names.labels(kafka.name)):
             raise NotOurs(f"the ConfigMap {key_of(stored)} exists, and the operator did not make it")
         before = record.decode(stored) if stored else None
-        is_running = before is not None and before.owner == kafka.uid
+        is_running = before is not None and before.owner == kafka.uid and not adoption.corrects(kafka, before)
         if before is None or not is_running:
-            before = _inherited(kafka, before, claims)
+            _check_staying(kafka, claims)
+            before = _inherited(kafka, before, await adoption.own_claims(context, kafka, pools, before, claims))
         self = cls(context, Layout(*kafka.key, kafka.owner_reference, context.image, before), stored)
         try:
             layout = accept(self.layout, kafka, pools)
@@ -96,12 +97,17 @@ class RecordStore:
                 raise kind(reason, f"pool {member.pool}: {error}") from error
 
 
-def _inherited(kafka: Kafka, before: Record | None, claims: Sequence[Object]) -> Record:
-    """A new resource takes over the disks of an earlier one with its name. Without disks, a new cluster begins."""
+def _check_staying(kafka: Kafka, claims: Sequence[Object]) -> None:
     for claim in claims:
         owners = (each for each in claim["metadata"].get("ownerReferences") or () if each["kind"] == "Kafka")
         if "deletionTimestamp" in claim["metadata"] or any(each["uid"] != kafka.uid for each in owners):
             raise NotReady("Creating", f"Kubernetes is still deleting the claim {key_of(claim)}")
+
+
+def _inherited(kafka: Kafka, before: Record | None, claims: Sequence[Object]) -> Record:
+    """A new resource takes over the disks of an earlier one with its name. Without disks, a new cluster begins."""
     if not claims:
         return Record(uuid_text(random_uuid(os.urandom)), kafka.uid, kafka.spec)
-    return before or record.from_claims(claims, kafka.uid, kafka.spec)
+    if before and any(annotations_of(claim).get(names.CLUSTER_ID) == before.cluster_id for claim in claims):
+        return before
+    return record.from_claims(claims, kafka.uid, kafka.spec)

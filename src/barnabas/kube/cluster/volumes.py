@@ -39,7 +39,11 @@ def claims(layout: Layout, member: Member) -> Iterator[Object]:
     for name, disk in disks(layout.record.pools[member.pool].storage).items():
         metadata = layout.metadata(f"{name}-{layout.pod_name(member)}", member, template)
         roles = " ".join(sorted(member.roles | member.retired))
-        metadata["annotations"] |= {names.CLUSTER_ID: layout.record.cluster_id, names.ROLES: roles}
+        metadata["annotations"] |= {
+            names.CLUSTER_ID: layout.record.cluster_id,
+            names.ROLES: roles,
+            names.NAMESPACE: layout.namespace,
+        }
         if not disk.delete_claim:
             del metadata["ownerReferences"]
         spec: Object = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": disk.size}}}
