@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from barnabas.client.blocking import Producer
-from barnabas.console.configs.values import may_delete_records
+from barnabas.operations.losses import setting_loss
 from barnabas.protocol.messages.streams_group_heartbeat import StreamsGroupHeartbeatResponse
 from tests.support.client.suite import unique
 from tests.support.clusters.wire import Wire
@@ -17,7 +17,7 @@ from tests.support.coordinators.streams_threads import StreamThread, part, topol
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.usefixtures(patient.__name__)
-DELETES = "Brokers soon delete"
+DELETES = "This deletes the records"
 
 
 @pytest.fixture(scope="module")
@@ -55,7 +55,7 @@ def test_only_a_shorter_retention_warns_and_asks_for_the_name(console, kafka):
     ],
 )
 def test_which_changes_may_delete_records(setting, before, after, deletes):
-    assert may_delete_records(setting, before, after) is deletes
+    assert bool(setting_loss(setting, before, after)) is deletes
 
 
 def test_a_group_names_what_its_lag_leaves_out_and_links_to_its_next_record(console, scenes):

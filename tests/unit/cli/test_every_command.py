@@ -25,7 +25,6 @@ def walk(command: Any, *names: str) -> Iterator[tuple[str, Any]]:
 
 COMMANDS = dict(walk(get_command(app)))
 HARMFUL = [
-    "topic delete t",
     "topic alter t --partitions 9",
     "group delete g",
     "group delete-offsets g --topic t",
@@ -33,14 +32,12 @@ HARMFUL = [
     "transaction abort x",
     "transaction abort --topic t:0 --start-offset 4",
     "cluster elect-leaders --topic t --unclean",
-    "cluster forget-broker 1",
     "cluster forget-controller 1",
     "quorum remove 1",
     "features alter group.version=0 --downgrade",
     "features upgrade",
     "user remove u",
     "token end x",
-    "acl remove u",
     "broker drain 1",
     "reassign cancel",
     "reassign execute plan.json",

@@ -10,6 +10,7 @@ import typer
 
 from barnabas.cli.connection.access import Access
 from barnabas.cli.failures import CommandError
+from barnabas.cli.terminal.wrapping import say
 
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Do not ask, even at a terminal.")]
 
@@ -19,14 +20,21 @@ def at_terminal() -> bool:
     return sys.stdin is not None and sys.stdin.isatty()
 
 
+def will_ask(*, yes: bool) -> bool:
+    """Whether it is worth finding out what a question should say."""
+    return not yes and at_terminal()
+
+
 def ask(question: str, *, yes: bool = False, otherwise: str = "nothing was changed") -> None:
     """At a terminal, raise CommandError with the text `otherwise` unless the user agrees."""
-    if not yes and at_terminal() and not typer.confirm(question, err=True):
+    if will_ask(yes=yes) and not typer.confirm(question, err=True):
         raise CommandError(otherwise)
 
 
-def confirm(access: Access, action: str, harm: str, *, yes: bool) -> None:
-    """Like `ask`, with a question that names the cluster and says what can go wrong."""
+def confirm(access: Access, action: str, harm: str, *, yes: bool, losses: Iterable[str] = ()) -> None:
+    """Like `ask`, with a question that names the cluster and says what can go wrong. `losses` come first."""
+    for line in losses if will_ask(yes=yes) else ():
+        say(line, err=True)
     ask(f"{action} in the cluster at {access.bootstrap}? {harm}", yes=yes)
 
 

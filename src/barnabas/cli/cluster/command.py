@@ -7,16 +7,17 @@ from typing import Annotated, Any
 
 import typer
 
-from barnabas.cli.arguments.confirmation import Yes, confirm, named
+from barnabas.cli.arguments.confirmation import Yes, confirm, named, will_ask
 from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
-from barnabas.cli.failures import UsageError
+from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.terminal.output import Done, show_json, show_outcomes, show_table
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin, ClusterDescription, TopicDescription
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
+from barnabas.operations.losses import broker_losses
 from barnabas.operations.notation import parse_places
 from barnabas.operations.snapshot import share_of
 from barnabas.protocol.errors import ErrorCode
@@ -103,6 +104,9 @@ async def _elect(admin: Admin, wanted: dict[str, Sequence[int]], *, unclean: boo
 @app.command("forget-broker")
 def forget_broker(
     broker: Annotated[int, typer.Argument(metavar="BROKER", min=0, show_default=False)],
+    force: Annotated[
+        bool, typer.Option("--force", help="Even if it runs with replicas, or has the last copy of a partition.")
+    ] = False,
     yes: Yes = False,
     as_json: AsJson = False,
     *,
@@ -110,18 +114,29 @@ def forget_broker(
 ) -> None:
     """Unregister a broker that has stopped and will not come back."""
 
-    async def forget(admin: Admin) -> None:
-        brokers = (await admin.describe_cluster()).brokers
-        await admin.unregister_broker(broker)
-        if any(each.node.id == broker and not each.fenced for each in brokers):
-            say(
-                f"barnabas: warning: broker {broker} was active. If it is still running, it registers again: stop it, "
-                "and repeat this command",
-                err=True,
-            )
+    async def look(admin: Admin) -> tuple[bool, list[str]]:
+        found = next((each for each in (await admin.describe_cluster()).brokers if each.node.id == broker), None)
+        is_active = found is not None and not found.fenced
+        return is_active, await broker_losses(admin, broker, is_active=is_active)
 
-    confirm(access, f"Unregister broker {broker}", "Partitions that only it holds go offline.", yes=yes)
-    with_admin(access, forget)
+    was_active, losses = with_admin(access, look)
+    if losses and not force:
+        raise CommandError(
+            f"broker {broker} was not unregistered: {'; '.join(losses)}. Run `barnabas broker drain {broker} --wait` "
+            "while it runs, and stop it. If its disks are lost, add --force"
+        )
+    for loss in losses:
+        say(f"barnabas: warning: broker {broker}: {loss}", err=True)
+    confirm(access, f"Unregister broker {broker}", "Do this only if it will not come back.", yes=yes)
+    if will_ask(yes=yes) and not set(with_admin(access, look)[1]) <= set(losses):
+        raise CommandError("the cluster has changed since the question, so nothing was changed; try again")
+    with_admin(access, lambda admin: admin.unregister_broker(broker))
+    if was_active:
+        say(
+            f"barnabas: warning: broker {broker} was active. If it is still running, it registers again: stop it, "
+            "and repeat this command",
+            err=True,
+        )
     show_outcomes({str(broker): Done(f"unregistered broker {broker}", {"forgotten": True})}, as_json=as_json)
 
 

@@ -53,7 +53,8 @@ def apply(
 ) -> None:
     """Make topics, users, ACLs, quotas, schemas and connectors as a YAML file says.
 
-    Shows the plan first, and asks at a terminal. Deletes nothing without --delete.
+    Shows the plan first, and asks at a terminal. Removes nothing without --delete, but a setting such as a shorter
+    retention deletes records. The plan's notes say so.
     """
     try:
         declaration = read_declaration(file)

@@ -180,7 +180,8 @@ def delete(
     access: Access,
 ) -> None:
     """Delete groups that have no members, with their offsets."""
-    confirm(access, f"Delete {named('group', groups)}", "The committed offsets are lost.", yes=yes)
+    harm = "The committed offsets are lost. A share group forgets which records still wait."
+    confirm(access, f"Delete {named('group', groups)}", harm, yes=yes)
     deleted = with_admin(access, lambda admin: admin.delete_groups(groups))
     outcomes = {name: error or Done(f"deleted group {name}", {"deleted": True}) for name, error in deleted.items()}
     show_outcomes(outcomes, as_json=as_json)

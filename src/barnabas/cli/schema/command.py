@@ -225,7 +225,8 @@ def delete(
     """Delete a subject, or one version of it. At a terminal, this asks first."""
     what = subject if version is None else f"version {version} of {subject}"
     how = ", for good" if permanent else ""
-    ask(f"Delete {what}{how}?", yes=yes, otherwise="nothing was deleted")
+    harm = " Records that were written with a deleted schema can no longer be decoded." if permanent else ""
+    ask(f"Delete {what}{how}?{harm}", yes=yes, otherwise="nothing was deleted")
     gone = with_registry(
         registry, access, lambda client: delete_versions(client, subject, version, permanent=permanent)
     )

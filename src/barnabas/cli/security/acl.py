@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import asdict
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from barnabas.cli.arguments.confirmation import Yes, confirm
+from barnabas.cli.arguments.confirmation import Yes, confirm, will_ask
 from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
@@ -15,7 +16,7 @@ from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.security.acl_choice import Choice, operation_of
 from barnabas.cli.terminal.output import error_json, show_failures, show_json, show_table
 from barnabas.cli.terminal.wrapping import say
-from barnabas.client import Acl, AclPattern, AclPermission, AclResource
+from barnabas.client import Acl, AclFilter, AclPattern, AclPermission, AclResource
 from barnabas.operations.access.acls import decide, is_address, principal_of, without_effect
 from barnabas.protocol.acls import CLUSTER_NAME, text_of
 
@@ -138,11 +139,18 @@ def remove(
     if (producer or consumer) and not resources:
         raise UsageError("name the --topic or --group")
 
+    wanted = list(choice.filters(principal_of(user), AclPermission.ANY))
+    if will_ask(yes=yes):
+        found = with_admin(access, lambda admin: _find(admin, choice, user))
+        wanted = [AclFilter(**asdict(acl)) for acl in found]
+        harm = "Its running clients may be refused."
+        if any(acl.permission == AclPermission.DENY for acl in found):
+            harm += " Without its denials, it may also gain access."
+        confirm(access, f"Remove these ACLs of {user}", harm, yes=not found, losses=map(str, found))
+
     async def run(admin: Admin) -> list[Acl]:
-        wanted = choice.filters(principal_of(user), AclPermission.ANY)
         return [acl for each in wanted for acl in await admin.delete_acls(each)]
 
-    confirm(access, f"Remove permissions of {user}", "Its running clients may be refused.", yes=yes)
     removed = sorted(with_admin(access, run), key=str)
     if as_json:
         show_json([_as_json(acl) for acl in removed])

@@ -51,10 +51,12 @@ class Choice:
 
     def filters(self, principal: str | None, permission: AclPermission) -> Iterator[AclFilter]:
         """Filters for the ACLs that a command means. The command may name only some of an ACL's fields."""
+        unnamed = () if self.producer or self.consumer else (AclOperation.ANY,)
+        of_any_name = AclPattern.PREFIXED if self.pattern == AclPattern.PREFIXED else AclPattern.ANY
         for resource, name in self.resources or ((AclResource.ANY, None),):
-            for operation in dict.fromkeys(self._operations_on(resource)) or (AclOperation.ANY,):
+            for operation in dict.fromkeys(self._operations_on(resource)) or unnamed:
                 for host in self.hosts or (None,):
-                    pattern = AclPattern.ANY if name is None else self._pattern_of(resource)
+                    pattern = of_any_name if name is None else self._pattern_of(resource)
                     yield AclFilter(resource, name, principal, operation, permission, pattern, host)
 
     def _operations_on(self, resource: AclResource) -> Iterable[AclOperation]:

@@ -16,6 +16,10 @@ from barnabas.cli.terminal.output import Done, show_outcomes
 from barnabas.operations.offset_resets import reset_share_offsets
 
 app = noun("Show and change share groups, which are work queues. `barnabas config alter group` changes their settings.")
+_FORGOTTEN = (
+    "A group then begins anew at its share.auto.offset.reset. By default, that skips all records that wait for a "
+    "worker or for their dead letters."
+)
 
 
 @app.command("list")
@@ -43,9 +47,7 @@ app.command("reset-offsets", help="Reset the start offsets of a share group that
 @app.command()
 def delete(groups: Groups, yes: Yes = False, as_json: AsJson = False, *, access: Access) -> None:
     """Delete share groups that have no members."""
-    confirm(
-        access, f"Delete {named('share group', groups)}", "The start offsets and delivery counts are lost.", yes=yes
-    )
+    confirm(access, f"Delete {named('share group', groups)}", _FORGOTTEN, yes=yes)
     deleted = with_admin(access, lambda admin: admin.delete_share_groups(groups))
     outcomes = {
         name: error or Done(f"deleted share group {name}", {"deleted": True}) for name, error in deleted.items()
@@ -66,7 +68,7 @@ def delete_offsets(
     confirm(
         access,
         f"Delete the offsets of share group {group} for {named('topic', topic)}",
-        "The group forgets which records are done.",
+        _FORGOTTEN,
         yes=yes,
     )
     deleted = with_admin(access, lambda admin: admin.delete_share_group_offsets(group, topic))

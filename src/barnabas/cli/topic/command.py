@@ -8,7 +8,7 @@ from typing import Annotated, Any
 
 import typer
 
-from barnabas.cli.arguments.confirmation import Yes, confirm, named
+from barnabas.cli.arguments.confirmation import Yes, confirm, named, will_ask
 from barnabas.cli.arguments.options import AsJson, noun, parse_assignment, parse_changes, parse_pairs
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
@@ -19,6 +19,7 @@ from barnabas.cli.topic import trim as topic_trim
 from barnabas.cli.topic.view import add_moves, fetch_topics, show_descriptions, show_list
 from barnabas.client.admin import TOPIC, Admin, CreatedTopic, NewTopic, TopicDescription
 from barnabas.client.errors import BrokerError
+from barnabas.operations.losses import setting_losses, topic_losses
 from barnabas.operations.notation import parse_places
 from barnabas.operations.trim import execute_trim, plan_trim
 from barnabas.protocol.errors import ErrorCode
@@ -106,7 +107,10 @@ def delete(
     access: Access,
 ) -> None:
     """Permanently delete topics and all their records."""
-    confirm(access, f"Delete {named('topic', topics)}", "All records are lost.", yes=yes)
+    if will_ask(yes=yes):
+        losses = with_admin(access, lambda admin: topic_losses(admin, topics))
+        harm = "All records are lost, also those in a bucket, and so are the groups' offsets."
+        confirm(access, f"Delete {named('topic', topics)}", harm, yes=yes, losses=losses)
     deleted = with_admin(access, lambda admin: admin.delete_topics(topics))
     outcomes: dict[str, Done | BrokerError] = {}
     for name, error in deleted.items():
@@ -148,6 +152,10 @@ def alter(
             "Keys move to other partitions, and this cannot be undone.",
             yes=yes,
         )
+    if will_ask(yes=yes) and (
+        losses := with_admin(access, lambda admin: setting_losses(admin, TOPIC, topics, change.configs))
+    ):
+        confirm(access, f"Alter {named('topic', topics)}", "Deleted records do not come back.", yes=yes, losses=losses)
     show_outcomes(with_admin(access, lambda admin: _alter(admin, topics, change)), as_json=as_json)
 
 
@@ -178,8 +186,8 @@ def trim(
     target = parse_target(latest=to_latest, offset=to_offset, datetime_text=to_datetime, duration_text=by_duration)
     wanted = parse_places(topics, "TOPIC")
     trims = with_admin(access, lambda admin: plan_trim(admin, wanted, target))
-    if not yes:
-        topic_trim.confirm(trims)
+    if will_ask(yes=yes):
+        topic_trim.confirm(access, trims)
     topic_trim.show(with_admin(access, lambda admin: execute_trim(admin, trims)), as_json=as_json)
 
 

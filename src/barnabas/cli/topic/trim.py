@@ -6,17 +6,23 @@ from collections.abc import Sequence
 from typing import Any
 
 from barnabas.cli.arguments.confirmation import ask
+from barnabas.cli.connection.access import Access
 from barnabas.cli.terminal.output import error_json, show_failures, show_json, show_table
+from barnabas.cli.terminal.wrapping import say
 from barnabas.operations.trim import Trim
+from barnabas.operations.wording import counted, name_of
 
 
-def confirm(trims: Sequence[Trim]) -> None:
-    """At a terminal, ask whether to delete these records. Raises CommandError if the answer is no."""
+def confirm(access: Access, trims: Sequence[Trim]) -> None:
+    """Ask whether to delete these records. Raises CommandError if the answer is no."""
     offsets, partitions = sum(each.offsets for each in trims), sum(each.offsets > 0 for each in trims)
     if not offsets:
         return
-    question = f"Delete the records at {offsets} offsets of {partitions} partition{'s' * (partitions > 1)}, for good?"
-    ask(question, otherwise="nothing was deleted")
+    for each in trims:
+        if each.offsets:
+            say(f"{name_of(each.place)}: offsets {each.before} to {each.after - 1}", err=True)
+    what = f"the records at {counted(offsets, 'offset')} of {counted(partitions, 'partition')}"
+    ask(f"Delete {what} in the cluster at {access.bootstrap}, for good?", otherwise="nothing was deleted")
 
 
 def show(trims: Sequence[Trim], *, as_json: bool) -> None:

@@ -127,7 +127,12 @@ def abort(
                 "which transactions? Give transactional ids, or --topic with --start-offset or --producer-id"
             )
         ids = transactional_ids
-        confirm(access, f"Abort the {named('transaction', ids)}", "The producers must be restarted.", yes=yes)
+        confirm(
+            access,
+            f"Abort the {named('transaction', ids)}",
+            "The uncommitted records are lost, and the producers must be restarted.",
+            yes=yes,
+        )
         show_outcomes(with_admin(access, lambda admin: _fence(admin, ids)), as_json=as_json)
         return
     if transactional_ids or (start_offset is None) == (producer_id is None):

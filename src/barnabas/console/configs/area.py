@@ -9,11 +9,12 @@ import trio
 
 from barnabas.client.admin import ConfigValue
 from barnabas.console.configs.table import KINDS, Owner, looks_secret
-from barnabas.console.configs.values import for_kafka, for_people, may_delete_records
+from barnabas.console.configs.values import for_kafka, for_people
 from barnabas.console.frame import Action, Area, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
 from barnabas.operations.broker_settings import check_broker_settings
 from barnabas.operations.events import Event, Notice
+from barnabas.operations.losses import setting_loss
 
 _OWNER: Final = (Field("kind", kind="hidden"), Field("name", kind="hidden"))
 _NEWS_SECONDS: Final = 1.5
@@ -92,9 +93,9 @@ async def _plan(visit: Visit, owner: Owner, setting: str, value: str | None) -> 
         else ["--set", f"{setting}={_IN_PLACE_OF_A_SECRET if is_secret else value}"]
     )
     is_topic = owner.kind == "topic"
-    deletes = may_delete_records(setting, None if current is None else current.value, value)
+    deletes = setting_loss(setting, None if current is None else current.value, value)
     if deletes:
-        warnings.append("Brokers soon delete the records that the new value does not keep.")
+        warnings.append(f"This {deletes}.")
     return Plan(
         f"{'Reset' if value is None else 'Change'} {setting} of {owner}",
         command=["config", "alter", owner.kind, *about(owner.name, *how)],

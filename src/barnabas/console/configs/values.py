@@ -1,8 +1,7 @@
-"""Values of settings as people type and read them, and which changes delete records. A core."""
+"""Values of settings as people type and read them. A core."""
 
 from __future__ import annotations
 
-import math
 import re
 from typing import Final
 
@@ -12,9 +11,6 @@ from barnabas.operations.wording import bytes_text
 
 _NUMBER: Final = re.compile(r"-?[0-9]{1,19}")
 _WORTH_A_UNIT: Final = range(1000, 10**15)
-_LIMITS: Final = ("retention.ms", "retention.bytes", "log.retention.ms", "log.retention.bytes")
-_POLICIES: Final = ("cleanup.policy", "log.cleanup.policy")
-_TIERED: Final = "remote.storage.enable"
 
 
 def for_kafka(setting: str, typed: str) -> str:
@@ -35,22 +31,3 @@ def for_people(setting: str, value: str | None) -> str:
         if setting.endswith(".bytes"):
             return f"{value} = {bytes_text(int(value))}"
     return value
-
-
-def may_delete_records(setting: str, before: str | None, after: str | None) -> bool:
-    """None stands for a value that is not known, such as the default to which a setting goes back."""
-    if setting in _LIMITS:
-        return _limit(after, unknown=0) < _limit(before, unknown=math.inf)
-    if setting in _POLICIES:
-        return after is None or not _words(after) <= _words(before)
-    return setting == _TIERED and _words(before) == {"true"} and _words(after) != {"true"}
-
-
-def _limit(value: str | None, *, unknown: float) -> float:
-    if value is None or not _NUMBER.fullmatch(value.strip()):
-        return unknown
-    return math.inf if int(value) < 0 else int(value)
-
-
-def _words(value: str | None) -> set[str]:
-    return set((value or "").lower().replace(",", " ").split())

@@ -58,8 +58,8 @@ class KafkaReconciler(Reconciler[KafkaSpec, KafkaStatus]):
     async def _look(self, resource: Kafka, store: RecordStore | None) -> Outcome[KafkaStatus]:
         context = self.context
         pools = [each for each in context.cached(NODE_POOL, resource.namespace) if cluster_of(each) == resource.name]
+        store = store or await RecordStore.open(context, resource, pools)
         claims = await context.api.list(types.VOLUME_CLAIM, resource.namespace, names.labels(resource.name))
-        store = store or await RecordStore.open(context, resource, pools, claims)
         objects = ClusterObjects(context, store.layout, claims)
         look = _Look(context, resource, store, objects, await objects.prepare())
         return look.outcome(await look.advance(), pools)

@@ -9,7 +9,7 @@ from msgspec import to_builtins
 from msgspec.structs import replace
 
 from barnabas.kube.api.errors import ApiError, NotOurs
-from barnabas.kube.api.objects import CONFIG_MAP, Object, annotations_of, has_labels, key_of
+from barnabas.kube.api.objects import CONFIG_MAP, VOLUME_CLAIM, Object, annotations_of, has_labels, key_of
 from barnabas.kube.cluster import adoption, names, pods, record
 from barnabas.kube.cluster.acceptance import accept
 from barnabas.kube.cluster.listeners import Addresses
@@ -31,7 +31,7 @@ class RecordStore:
         """Why the record has an earlier spec than the resource."""
 
     @classmethod
-    async def open(cls, context: Context, kafka: Kafka, pools: Sequence[Object], claims: Sequence[Object]) -> Self:
+    async def open(cls, context: Context, kafka: Kafka, pools: Sequence[Object]) -> Self:
         """Read the record, and put the resource's spec into it if that is acceptable."""
         stored = await context.api.get(CONFIG_MAP, kafka.namespace, names.record(kafka.name))
         if stored and not has_labels(stored, names.labels(kafka.name)):
@@ -39,8 +39,10 @@ class RecordStore:
         before = record.decode(stored) if stored else None
         is_running = before is not None and before.owner == kafka.uid and not adoption.corrects(kafka, before)
         if before is None or not is_running:
+            claims = await context.api.list(VOLUME_CLAIM, kafka.namespace, names.labels(kafka.name))
             _check_staying(kafka, claims)
-            before = _inherited(kafka, before, await adoption.own_claims(context, kafka, pools, before, claims))
+            claims = await adoption.own_claims(context, kafka, pools, before, claims)
+            before = _inherited(kafka, before, claims)
         self = cls(context, Layout(*kafka.key, kafka.owner_reference, context.image, before), stored)
         try:
             layout = accept(self.layout, kafka, pools)

@@ -29,6 +29,7 @@ from barnabas.operations.declared.user_plans import (
     plan_user,
     quota_lines,
 )
+from barnabas.operations.losses import setting_loss
 from barnabas.operations.wording import counted
 from barnabas.protocol.acls import AclResource
 
@@ -106,6 +107,9 @@ class _Planner:
             chosen = whole if self._remove("topic", name, removals, self._topic_guard(name)) else mild
             if any(chosen.changes()):
                 self._steps.topics.append(chosen)
+                for key, text in chosen.config.items():
+                    if loss := setting_loss(key, before.get(key), text):
+                        self._note("topic", name, f"the change of {key} {loss}")
                 if name in state.copies:
                     self._change("topic", name, (), [f"the mirror link {state.copies[name]} copies it"])
         for name in self._others("topics", state.topic_names, self._wanted.topics):

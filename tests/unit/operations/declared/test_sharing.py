@@ -85,6 +85,11 @@ def test_a_removed_setting_shows_its_value(apply):
     assert [each.text for each in apply("topics: {t: {}}").changes] == ["remove retention.ms (was -1)"]
 
 
+def test_a_setting_that_deletes_records_gets_a_note(apply):
+    plans = [apply(f"topics: {{t: {{partitions: 1, config: {{retention.ms: {ms}}}}}}}") for ms in (5, 9, 7)]
+    assert ["deletes the records" in str(each.notes) for each in plans] == [False, False, True]
+
+
 def test_a_variable_never_passes_to_another_user(model):
     owners = {}
     for name in "a_b", "a.b", "a-b":

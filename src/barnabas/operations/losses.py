@@ -1,0 +1,104 @@
+"""What a change would destroy, so that a command can say it first."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Collection, Iterable, Mapping
+from typing import Final
+
+from barnabas.client.admin import Admin, ListedOffset, TopicDescription
+from barnabas.client.errors import BrokerError
+from barnabas.client.metadata import NO_LEADER, PartitionView
+from barnabas.client.offsets import Place
+from barnabas.operations.wording import counted, places_text
+
+_NUMBER: Final = re.compile(r"-?[0-9]{1,19}")
+_LIMITS: Final = ("retention.ms", "retention.bytes", "log.retention.ms", "log.retention.bytes")
+_POLICIES: Final = ("cleanup.policy", "log.cleanup.policy")
+_TIERED: Final = "remote.storage.enable"
+_DEAD_LETTERS: Final = "errors.deadletterqueue.topic.name"
+
+
+async def broker_losses(admin: Admin, broker: int, *, is_active: bool) -> list[str]:
+    """What speaks against unregistering a broker."""
+    held = {
+        (topic.name, index): each
+        for topic in await admin.list_topics()
+        for index, each in topic.partitions.items()
+        if broker in each.replicas
+    }
+    found = [f"it is running, with replicas of {counted(len(held), 'partition')}"] if is_active and held else []
+    if last := [place for place, each in held.items() if not _has_other_copy(each, broker)]:
+        found.append(f"no other broker is in sync for {places_text(last)}, whose records may be lost")
+    return found
+
+
+def _has_other_copy(partition: PartitionView, broker: int) -> bool:
+    return any(each != broker for each in partition.isr)
+
+
+async def topic_losses(admin: Admin, names: Iterable[str]) -> list[str]:
+    """A line for each of these topics that exists, with what it holds."""
+    topics = [each for each in (await admin.describe_topics(names)).values() if isinstance(each, TopicDescription)]
+    led = [
+        (topic.name, index) for topic in topics for index, each in topic.partitions.items() if each.leader != NO_LEADER
+    ]
+    sizes, lines = await _sizes(admin, led), []
+    for topic in topics:
+        known = [sizes[topic.name, index] for index in topic.partitions if (topic.name, index) in sizes]
+        line = f"{topic.name}: the records at {counted(sum(known), 'offset')} of {counted(len(known), 'partition')}"
+        if silent := len(topic.partitions) - len(known):
+            line += f", and those of {counted(silent, 'partition')} of unknown size"
+        lines.append(line + "; the cluster itself needs this topic" * topic.internal)
+    return lines
+
+
+async def _sizes(admin: Admin, places: Collection[Place]) -> dict[Place, int]:
+    starts = await admin.list_offsets(dict.fromkeys(places, "earliest"))
+    ends = await admin.list_offsets(dict.fromkeys(places, "latest"))
+    return {
+        place: end.offset - start.offset
+        for place in places
+        if isinstance(start := starts[place], ListedOffset) and isinstance(end := ends[place], ListedOffset)
+    }
+
+
+async def setting_losses(admin: Admin, kind: int, names: Iterable[str], changes: Mapping[str, str | None]) -> list[str]:
+    """A line for each change of a setting that may delete records. None resets a setting."""
+    if changes.keys().isdisjoint((*_LIMITS, *_POLICIES, _TIERED, _DEAD_LETTERS)):
+        return []
+    lines: list[str] = []
+    for name, values in (await admin.describe_configs(kind, names)).items():
+        if isinstance(values, BrokerError):
+            lines.append(f"{name}: the effect is not known: {values}")
+            continue
+        now = {each.name: each.value for each in values}
+        for setting, after in changes.items():
+            if loss := setting_loss(setting, now.get(setting), after):
+                change = f"from {now.get(setting) or 'the default'} to {after or 'the default'}"
+                lines.append(f"{name or 'all brokers'}: {setting} goes {change}, which {loss}")
+    return lines
+
+
+def setting_loss(setting: str, before: str | None, after: str | None) -> str | None:
+    """What the change deletes. None stands for a value that is not known, such as a default."""
+    if setting in _LIMITS and _limit(after, unknown=0) < _limit(before, unknown=math.inf):
+        return "deletes the records beyond that limit"
+    if setting in _POLICIES and (after is None or not _words(after) <= _words(before)):
+        return "deletes the records that this policy does not keep"
+    if setting == _TIERED and _words(before) == {"true"} and _words(after) != {"true"}:
+        return "deletes the records that are only in the bucket"
+    if setting == _DEAD_LETTERS and before and not after:
+        return "drops the records that wait for their dead letters"
+    return None
+
+
+def _limit(value: str | None, *, unknown: float) -> float:
+    if value is None or not _NUMBER.fullmatch(value.strip()):
+        return unknown
+    return math.inf if int(value) < 0 else int(value)
+
+
+def _words(value: str | None) -> set[str]:
+    return set((value or "").lower().replace(",", " ").split())

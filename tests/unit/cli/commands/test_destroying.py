@@ -1,0 +1,71 @@
+"""A command that destroys says what, and destroys nothing else."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.support.cli.command_cluster import FakeGroups
+from tests.support.cli.command_harness import FakeAdmin, Run, partition
+
+
+@pytest.fixture
+def terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("barnabas.cli.arguments.confirmation.at_terminal", lambda: True)
+
+
+def test_a_broker_that_runs_or_has_last_copies_is_not_forgotten(run: Run, admin: FakeAdmin) -> None:
+    admin.add("t", partition(1), partition(2, 1), partition(3, 2, leader=-1, isr=()), partition(1, 2, 3, isr=(1, 2)))
+    for broker, why in (("1", "in sync for t:0, whose"), ("2", "it is running"), ("3", "in sync for t:2, whose")):
+        refused = run("cluster", "forget-broker", broker, "--yes")
+        assert (refused.code, why in refused.err, admin.calls) == (1, True, [])
+    forced = run("cluster", "forget-broker", "3", "--force")
+    assert (forced.code, "t:2" in forced.err, admin.calls) == (0, True, [("forget", 3)])
+
+
+@pytest.mark.usefixtures("terminal")
+@pytest.mark.parametrize(
+    ("line", "said"),
+    [
+        ("topic delete t", "t: the records at 90 offsets of 1 partition, and those of 1 partition of unknown size"),
+        ("topic trim t:0 --to-offset 4000", "t-0: offsets 10 to 99"),
+        ("topic alter t --set retention.ms=7", "t: retention.ms goes from 604800000 to 7"),
+        ("config alter topic t --delete remote.storage.enable", "only in the bucket"),
+        ("config alter broker default --set log.cleanup.policy=compact", "all brokers: log.cleanup.policy"),
+        ("cluster forget-broker 3", "Unregister broker 3"),
+    ],
+)
+def test_the_question_names_the_loss(run: Run, monkeypatch: pytest.MonkeyPatch, line: str, said: str) -> None:
+    admin = FakeGroups()
+    admin.add("t", partition(1), partition(2, leader=-1))
+    admin.configs["remote.storage.enable"] = "true"
+    monkeypatch.setattr("barnabas.cli.connection.session.Admin", admin)
+    refused = run(*line.split(), "--bootstrap", "b:1", stdin=b"n\n")
+    assert said in refused.err
+    assert (refused.code, "cluster at b:1" in refused.err, admin.calls) == (1, True, [])
+
+
+@pytest.mark.usefixtures("terminal")
+def test_a_change_that_deletes_nothing_has_no_question(run: Run, admin: FakeAdmin) -> None:
+    admin.add("t", partition(1))
+    for options in (["retention.ms=-1"], ["retention.ms=7", "--dry-run"]):
+        assert run("config", "alter", "topic", "t", "--set", *options).code == 0
+
+
+@pytest.mark.parametrize("options", ["--prefix", "--producer --topic t --group g"])
+def test_acls_that_the_options_do_not_name_stay(run: Run, admin: FakeAdmin, options: str) -> None:
+    run("acl", "allow", "u", "read", "--group", "g")
+    assert (run("acl", "remove", "u", *options.split()).code, len(admin.acls)) == (0, 1)
+
+
+@pytest.mark.usefixtures("terminal")
+def test_only_the_acls_that_were_shown_go(run: Run, admin: FakeAdmin, monkeypatch: pytest.MonkeyPatch) -> None:
+    run("acl", "deny", "u", "read", "--topic", "a", "--topic", "b", "--yes")
+    shown, later = admin.acls[0], admin.acls.pop()
+
+    def agree(*_: object, **__: object) -> bool:
+        admin.acls.append(later)
+        return True
+
+    monkeypatch.setattr("typer.confirm", agree)
+    assert str(shown) in run("acl", "remove", "u").err
+    assert admin.acls == [later]
