@@ -64,12 +64,11 @@ def _sql(seed, trace, **length):
     run_servers(seed, trace, **length)
 
 
-def _mirror(seed, trace, **length):
-    from tests.simulation.mirror.story import Story
+def _journeys(preset, seed, trace, **length):
+    from tests.simulation.journeys.plan import drawn
+    from tests.simulation.journeys.story import run_journey
 
-    story = Story(seed, **length)
-    print(f"seed {seed}: {story}", flush=True)
-    return story.run(trace)
+    return run_journey(seed, replace(drawn(seed, preset), **length), trace)
 
 
 def _lineages(seed, _trace):
@@ -81,13 +80,14 @@ def _lineages(seed, _trace):
 KINDS: Final = {
     "cluster": Kind(100, takes_seconds=True),
     "restored": Kind(20, _restored),
-    "upgrades": Kind(20),
     "permissions": Kind(20, _permissions),
     "clients": Kind(50, _clients),
     "streams": Kind(50, _streams, takes_seconds=True),
     "connect": Kind(20, _connect, takes_seconds=True),
     "sql": Kind(10, _sql, takes_seconds=True),
-    "mirror": Kind(20, _mirror, takes_seconds=True),
+    "journeys": Kind(200, partial(_journeys, "journeys"), takes_seconds=True),
+    "mirror": Kind(20, partial(_journeys, "mirror"), takes_seconds=True),
+    "upgrades": Kind(20, partial(_journeys, "upgrades"), takes_seconds=True),
     "lineages": Kind(20, _lineages),
 }
 

@@ -43,8 +43,9 @@ class Site:
 
     def __init__(self, cluster):
         self.cluster = cluster
-        self.has_lost_records = False
-        """Whether a fault may have taken acknowledged records."""
+
+    def __str__(self):
+        return f"the cluster of {self.cluster.brokers[0]}"
 
     @property
     def image(self):
@@ -82,7 +83,8 @@ class Site:
     def is_settled(self, name, index):
         """Whether all replicas are there, and have the leader's records."""
         leader = self.leader(name, index)
-        if leader is None or leader.awaits_bucket or len(leader.leader.isr.committed) < len(leader.leader.replicas):
+        waits = getattr(leader, "awaits_bucket", False)  # early releases have no tiers
+        if leader is None or waits or len(leader.leader.isr.committed) < len(leader.leader.replicas):
             return False
         end = leader.log.log_end_offset
         return leader.high_watermark == end and all(

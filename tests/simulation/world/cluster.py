@@ -60,6 +60,8 @@ class Node:
         self._rng = random.Random(f"{cluster.seed}/{self.host}")
         self.platters = {path: Platter(self._rng) for path in log_directories(settings)}
         """Its disks, by the log directory that each is mounted at; the metadata log begins on the first."""
+        self.store: SimulatedStore | None = None
+        """Another one than the cluster's, as under a wrong URL."""
         self.lives = 0
         self.handle: Any = None
         """Set while the node runs."""
@@ -182,7 +184,7 @@ class Node:
             clock_ms=lambda: START_MS + self.clock_offset_ms + int(trio.current_time() * 1000),
             random=random.Random(seed),
             threads=self.cluster.in_no_thread,
-            bucket=lambda _: self.cluster.store.at(self.host),
+            bucket=lambda _: (self.store or self.cluster.store).at(self.host),
         )
 
     async def start_again(self) -> str:
@@ -300,16 +302,18 @@ class Cluster:
         releases: Sequence[Release] = (Release(),),
         cluster_id: str = CLUSTER_ID,
         beside: Cluster | None = None,
+        prefix: str = "other-",
     ) -> None:
         """`directories`: of each broker. `capacity`: bytes on their way in each direction of a connection, at most.
         `both_roles`: the first brokers are the controllers. `spares`: more controllers, which have no vote yet.
         `releases`: those that nodes may run. All are formatted and first started as the first of them.
-        `beside`: a cluster with which it shares the network, the weather and the clients' hosts.
+        `beside`: a cluster with which it shares the network, the weather and the clients' hosts. Its own hosts then
+        begin with `prefix`.
         """
         self.seed = seed
         self.cluster_id = cluster_id
         self.releases = releases
-        self._site = "" if beside is None else "other-"
+        self._site = "" if beside is None else prefix
         self._clients = 0
         self.has_lost_starts = False
         """Whether a file was damaged that said where logs start."""

@@ -22,6 +22,7 @@ from barnabas.server.environment import Environment
 from barnabas.server.failure import NodeFailure
 from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.format import format_directory
+from barnabas.storage.bucket.errors import BucketError
 from tests.simulation.world.disk import Platter, SimulatedDisk
 from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT, SECOND_COMMIT, before
 
@@ -118,7 +119,11 @@ class PreviousRelease(Release):
     def _environment(self, environment: Environment) -> Any:
         """The same network, disks and clocks, in the class of the release."""
         kind = self.module("server.environment").Environment
-        return kind(**{name: getattr(environment, name) for name in kind.__match_args__})
+        parts = {name: getattr(environment, name) for name in kind.__match_args__}
+        if "bucket" in parts:
+            errors = self.module("storage.bucket.errors")
+            parts["bucket"] = lambda location: _EarlierBucket(environment.bucket(location), errors)
+        return kind(**parts)
 
     def _settings(self, settings: Settings) -> Any:
         """Those settings that the release knows."""
@@ -183,6 +188,23 @@ class FirstRelease(SecondRelease):
 
     def _endpoint(self) -> Any:
         return self.module("raft.voters").Endpoint
+
+
+class _EarlierBucket:
+    """A bucket that raises the errors of an earlier release."""
+
+    def __init__(self, bucket: Any, errors: Any) -> None:
+        self.url, self._bucket, self._errors = bucket.url, bucket, errors
+
+    def __getattr__(self, name: str) -> Any:
+        return partial(self._call, getattr(self._bucket, name))
+
+    async def _call(self, method: Any, *arguments: Any, **more: Any) -> Any:
+        try:
+            return await method(*arguments, **more)
+        except BucketError as error:
+            error.__class__ = getattr(self._errors, type(error).__name__)
+            raise
 
 
 def earlier_release(commit: str) -> Release:
