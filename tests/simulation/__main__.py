@@ -14,7 +14,6 @@ from tests.simulation.minimise import minimise
 from tests.simulation.run import run_seed
 from tests.simulation.scenario import Scenario
 from tests.simulation.trace import to_standard_output
-from tests.support.releases.previous_release import FIRST_COMMIT, NoHistory, before
 
 _OF_WHOLE_CLUSTERS = ("minimise", "without", "faults", "unclean", "queues", "tiers", "only_tiers")
 
@@ -33,16 +32,9 @@ def main(arguments: list[str]) -> int:
 
 
 def _whole_clusters(given: argparse.Namespace, seeds: range, length: dict[str, float]) -> int:
-    releases = given.kind == "upgrades"
-    if releases:
-        try:
-            before(FIRST_COMMIT, "server.process")
-        except NoHistory as error:
-            sys.exit(f"the earlier releases cannot be had from their commits: {error}")
     wish = Wish(
         faults=given.faults,
         unclean=given.unclean,
-        releases=releases,
         queues=given.queues,
         tiers=given.tiers,
         only_tiers=given.only_tiers,

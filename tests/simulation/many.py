@@ -13,9 +13,7 @@ from typing import TypeVar
 
 from tests.simulation.run import Outcome, run_seed
 from tests.simulation.scenario import Scenario
-from tests.simulation.scripted.upgrading import drawn_upgrade
 from tests.simulation.sometimes import PATHS
-from tests.support.releases.previous_release import OLDER_COMMITS, PREVIOUS_COMMIT
 
 T = TypeVar("T")
 
@@ -29,8 +27,6 @@ class Wish:
     """See `Scenario.with_only`."""
     unclean: bool = False
     """Whether there are unclean elections in each."""
-    releases: bool = False
-    """Whether clusters are upgraded from earlier releases: odd seeds from the previous, even ones from older ones."""
     queues: bool = False
     """Whether there are share groups in each."""
     tiers: bool = False
@@ -40,9 +36,6 @@ class Wish:
 
     def scenario(self, seed: int) -> Scenario:
         """What the seed draws, as it is wanted."""
-        if self.releases:
-            commit = PREVIOUS_COMMIT if seed % 2 else OLDER_COMMITS[seed // 2 % len(OLDER_COMMITS)]
-            return drawn_upgrade(seed, commit).with_only(self.faults)
         if self.only_tiers:
             scenario = Scenario.of_tiers(seed, seconds=self.seconds)
         else:
@@ -52,7 +45,7 @@ class Wish:
 
     def command(self, seed: int) -> str:
         """What repeats one run."""
-        options = [f"--seed {seed}", "--releases" if self.releases else f"--seconds {self.seconds:g}"]
+        options = [f"--seed {seed}", f"--seconds {self.seconds:g}"]
         if self.faults:
             options.append(f"--faults '{','.join(self.faults)}'")
         if self.unclean:

@@ -19,13 +19,11 @@ from tests.simulation.invariants.final_balance import check_balancer
 from tests.simulation.invariants.liveness import READY_SECONDS, Liveness
 from tests.simulation.invariants.resources import check_quiet, files_closed
 from tests.simulation.scenario import Scenario
-from tests.simulation.scripted.upgrading import Upgrade
 from tests.simulation.trace import Trace
 from tests.simulation.workloads.clients import Workload
 from tests.simulation.workloads.topics import elect_where_all_is_lost
 from tests.simulation.world import scheduler
 from tests.simulation.world.cluster import Cluster, Violation
-from tests.simulation.world.releases import Release, earlier_release
 
 _QUIET_SECONDS = 2.0
 """After which nothing is under way any more, but for fetches that wait longer in long runs."""
@@ -105,7 +103,6 @@ class _Run:
                 directories=scenario.directories,
                 capacity=scenario.capacity,
                 both_roles=scenario.both_roles,
-                releases=[earlier_release(scenario.upgrades), Release()] if scenario.upgrades else [Release()],
             )
             workload = Workload(cluster, scenario.load)
             balancer = None
@@ -131,7 +128,7 @@ class _Run:
         self.took_long = liveness.took
         cluster.nursery.start_soon(self._look, invariants, liveness)
         async with trio.open_nursery() as nursery:
-            if not self._scenario.upgrades and random.Random(f"{self._seed}/early").random() < _EARLY_CHANCE:
+            if random.Random(f"{self._seed}/early").random() < _EARLY_CHANCE:
                 nursery.start_soon(workload.create_topics)
                 cluster.start()
                 await liveness.recovered("the start", READY_SECONDS)
@@ -153,8 +150,6 @@ class _Run:
             nemesis = Nemesis(cluster, self._scenario.plan, records_lost, nothing_promised)
             cluster.nursery.start_soon(nemesis.run)
             try:
-                if self._scenario.upgrades:
-                    await Upgrade(workload, nemesis).run()
                 await trio.sleep(self._scenario.seconds)
                 workload.faults_ended.set()
                 await nemesis.heal()

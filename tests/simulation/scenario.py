@@ -91,10 +91,6 @@ class Scenario:
     """Bytes on their way in each direction of a connection, at most: few make requests go in pieces."""
     both_roles: bool = False
     """Whether the first brokers are the controllers."""
-    upgrades: str | None = None
-    """The commit of the release with which the cluster begins, if it is upgraded node by node. `seconds` count from the
-    end of that.
-    """
 
     @classmethod
     def drawn(

@@ -11,6 +11,7 @@ from barnabas.operations.mirror import cuts, ending
 from barnabas.operations.mirror.links import LinkSettings, Source, change_link, create_link
 from barnabas.operations.mirror.requests import sync
 from barnabas.operations.mirror.status import link_status
+from barnabas.protocol.mirror_actions import TopicAction
 from barnabas.storage.producers.seal import SEAL_PRODUCER_ID
 from tests.simulation.journeys.applications import POISON, QUEUE
 from tests.simulation.journeys.journey import NotFinalised, is_stable, until
@@ -104,10 +105,22 @@ async def promote(journey):
             await journey.apps.drain(copy, QUEUE)
             await run()
         else:
+            if journey.rng.random() < 0.3:
+                await _promote_while_behind(journey)
             await run()
             await _check_sealed(journey)
         nursery.cancel_scope.cancel()
     journey.home, journey.copy, journey.former = copy, None, home
+
+
+async def _promote_while_behind(journey):
+    """A producer writes between the command's last look and its order. The brokers must still wait for the records."""
+    home, copy = journey.home, journey.copy
+    await tend(journey)
+    with line_cut(home, copy):
+        await journey.apps.write(home)
+        await copy.order(TopicAction.PROMOTE, {name: {} for name in journey.topics})
+        await trio.sleep(0.5)
 
 
 async def fail_over(journey):

@@ -39,7 +39,7 @@ class Plan:
     release: str = ""
     """The commit on which the first cluster begins, if that is an earlier one."""
     protocols: tuple[str, ...] = ("classic",)
-    faults: tuple[str, ...] = ()
+    faults: tuple[str, ...] = ("lost connections",)
     seconds: float = 2.0
     """Of each stretch with faults."""
 

@@ -248,11 +248,8 @@ async def until_copied(source, target, names):
     raise Violation(f"the copy does not catch up: {next(differences())}")
 
 
-def play(seed, script, *, brokers=1, settings=None, trace=None, controllers_apart=False):
-    """Run `script(source, target)` once both clusters are ready. Raises the first failure, by itself.
-
-    `controllers_apart`: the source's are no brokers, so that a leader can be alone in its ISR and still reach them.
-    """
+def play(seed, script, *, brokers=1, settings=None, trace=None):
+    """Run `script(source, target)` once both clusters are ready. Raises the first failure, by itself."""
     trace = trace or Trace()
     replicas = {"transaction.state.log.replication.factor": brokers, "offsets.topic.replication.factor": brokers}
     given = {**_SETTINGS, **replicas, "transaction.state.log.min.isr": min(brokers, 2), **(settings or {})}
@@ -260,7 +257,7 @@ def play(seed, script, *, brokers=1, settings=None, trace=None, controllers_apar
 
     async def main():
         async with trio.open_nursery() as nursery:
-            one = Cluster(seed, nursery, trace, **shape | {"both_roles": not controllers_apart})
+            one = Cluster(seed, nursery, trace, **shape)
             other = Cluster(seed + 1_000_000, nursery, trace, cluster_id=_OTHER_ID, beside=one, **shape)
             one.start()
             other.start()

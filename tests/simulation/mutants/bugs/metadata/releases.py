@@ -6,14 +6,14 @@ from typing import Final
 
 from barnabas.controller import features
 from barnabas.controller.state.state import ControllerState
+from tests.simulation.journeys.plan import Plan
+from tests.simulation.journeys.story import run_journey
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing
-from tests.simulation.run import play_seed
-from tests.simulation.scripted.upgrading import drawn_upgrade
 from tests.support.releases.previous_release import FIRST_COMMIT
 
 
 def _upgrade(seed: int) -> None:
-    play_seed(seed, drawn_upgrade(seed, FIRST_COMMIT))
+    run_journey(seed, Plan(("upgrade",), brokers=3, release=FIRST_COMMIT))
 
 
 MUTANTS: Final = (

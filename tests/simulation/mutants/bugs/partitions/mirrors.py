@@ -11,11 +11,10 @@ from barnabas.broker.partitions.partition import Partition
 from barnabas.broker.replicas import metadata_changes
 from barnabas.storage.compaction import transactions
 from barnabas.storage.producers import state
+from tests.simulation.journeys.plan import Plan
+from tests.simulation.journeys.story import run_journey
 from tests.simulation.mirror import test_copies
-from tests.simulation.mirror.story import run_mirror
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
-
-_CALM: Final = {"faults": [("lost connections",)] * 2, "unclean": False, "is_tiered": False, "reverses": False}
 
 
 def _without_last_epochs(original, *arguments):
@@ -45,8 +44,9 @@ def _trims_all(original, copy, _, stable):
     original(copy, copy.end_offset, stable)
 
 
-def _mirror_bug(name, patch, seed, *, promise, in_ci=False, **wishes):
-    return Mutant(name, (patch,), seed, alone=partial(run_mirror, **_CALM | wishes), promise=promise, in_ci=in_ci)
+def _mirror_bug(name, patch, seed, *steps, promise):
+    plan = Plan(("link", *steps), ("transactions",))
+    return Mutant(name, (patch,), seed, alone=partial(run_journey, plan=plan), promise=promise)
 
 
 def _scripted_bug(name, patch, script, **more):
@@ -73,46 +73,41 @@ MUTANTS: Final = (
         "a failover leaves the source's transactions open",
         wrapped(sealing, "closing_markers", _only_the_seal),
         1,
-        promise="has an open transaction .* after the takeover",
-        ending="failover",
-        seconds=4,
+        "failover",
+        promise="has an open transaction since the takeover",
     ),
     _mirror_bug(
         "a log remembers the source's producers after the seal",
         Patch(state, "SEAL_PRODUCER_ID", -2),
         1,
+        "failover",
         promise="still knows the source's producers",
-        seconds=2,
     ),
     _mirror_bug(
         "a mirror leaves a batch out",
         wrapped(Partition, "append_mirrored", _skips_a_batch),
         1,
-        promise="the copy of .*, the source after",
-        seconds=4,
+        promise="the copy .* has lost",
     ),
     _mirror_bug(
         "a promotion does not wait for the source's end",
         wrapped(PartitionCopy, "heed", _ends_at_once),
         2,
-        promise="differs at .* in the copy",
-        ending="promotion",
-        seconds=6,
+        "promote",
+        promise="has lost .* records",
     ),
     _mirror_bug(
         "a mirror trims more than its source",
         wrapped(PartitionCopy, "told", _trims_all),
         1,
-        promise="starts at .*, the source lower",
-        seconds=2,
+        promise="the copy does not catch up",
     ),
     _mirror_bug(
         "a reversed link keeps the records that never reached the other side",
         Patch(metadata_changes, "due_cut", nothing),
         1,
-        promise="has stopped, so it cannot catch up",
-        ending="failover of a dead source",
-        reverses=True,
-        seconds=3,
+        "failover",
+        "reverse",
+        promise="has stopped for no reason",
     ),
 )
