@@ -42,6 +42,8 @@ class Plan:
     faults: tuple[str, ...] = ("lost connections",)
     seconds: float = 2.0
     """Of each stretch with faults."""
+    has_invariants: bool = False
+    """Whether `invariants/` checks each step of the nodes. It knows only one cluster, and no mishaps."""
 
     @property
     def min_isr(self):
@@ -61,7 +63,9 @@ def drawn(seed, preset="journeys"):
     plan = Plan((), features, *shape, rng.choice([1, 1, 2]), release, protocols, seconds=rng.uniform(1, 4))
     plan = replace(plan, faults=_faults(rng, plan))
     if preset == "upgrades":
-        return replace(plan, steps=("upgrade", *["rollback"] * rng.randint(0, 1), "finalise", "faults"))
+        steps = ("upgrade", *["rollback"] * rng.randint(0, 1), "finalise", "faults")
+        plain = tuple(each for each in features if each in ("transactions", "synced"))
+        return replace(plan, steps=steps, features=plain, has_invariants=True)
     return replace(plan, steps=_steps(rng, plan, is_linked=preset == "mirror" or rng.random() < 0.25))
 
 

@@ -10,6 +10,7 @@ from functools import partial
 
 import trio
 
+from tests.simulation.invariants.checker import Invariants
 from tests.simulation.journeys import links, mishaps, upgrades
 from tests.simulation.journeys.applications import QUEUE, now_ms
 from tests.simulation.journeys.journey import Journey
@@ -84,6 +85,8 @@ def run_journey(seed, plan, trace=None):
 async def _travel(journey, done):
     plan = journey.plan
     journey.home = journey.new_site(plan.release)
+    if plan.has_invariants:
+        journey.home.cluster.nursery.start_soon(Invariants(journey.home.cluster).watch, lambda: None)
     await journey.settle(journey.home)
     await journey.create_topics(journey.topics)
     if plan.release not in OLDER_COMMITS:

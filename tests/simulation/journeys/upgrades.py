@@ -66,6 +66,7 @@ async def _roll(journey, nodes, release, *, is_hasty=False):
             await restarts.until(lambda node=node: restarts.is_ready(node), _PATIENCE)
             nemesis.busy.discard(node.id)
             await restarts.until(nemesis.all_in_sync, _PATIENCE * (journey.plan.replicas == 3))
+            await trio.sleep(rng.uniform(0, journey.plan.seconds / 3))
 
 
 async def _check_refused(journey, site):

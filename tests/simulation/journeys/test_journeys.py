@@ -1,0 +1,42 @@
+"""Some seeds. `make simulate KIND=journeys` runs more."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.simulation.journeys.plan import drawn
+from tests.simulation.journeys.story import run_journey
+from tests.simulation.trace import Trace
+from tests.support.releases.previous_release import OLDER_COMMITS, PREVIOUS_COMMIT, NoHistory
+
+LOSSES = {
+    "a rollback loses tiered records": (3190, "upgrade, rollback"),
+    "refused dead letters are dropped": (19, "refused letters"),
+}
+"""What the nodes of 83a94840 do in these seeds, and the steps that lead to it."""
+
+
+def run(seed, plan):
+    try:
+        assert run_journey(seed, plan)["promised records"]
+    except NoHistory as error:
+        pytest.skip(f"the release before cannot be had from its commit: {error}")
+
+
+@pytest.mark.parametrize(("seed", "steps"), LOSSES.values(), ids=LOSSES)
+def test_it_no_longer_happens_that(seed, steps):
+    assert steps in ", ".join(drawn(seed).steps), "the seed draws another plan now"
+    run(seed, drawn(seed))
+
+
+@pytest.mark.turns("commit")
+@pytest.mark.parametrize("commit", [PREVIOUS_COMMIT, *OLDER_COMMITS])
+def test_a_cluster_is_upgraded_node_by_node(commit):
+    run(2, replace(drawn(2, "upgrades"), release=commit))
+
+
+def test_a_seed_is_always_the_same_run():
+    one, other = Trace(), Trace()
+    run_journey(12, drawn(12), one)
+    run_journey(12, drawn(12), other)
+    assert one.digest == other.digest
