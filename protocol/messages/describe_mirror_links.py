@@ -64,6 +64,8 @@ class DescribeMirrorLinksResponse(ResponseMessage, kw_only=True):
         ms_since_contact: int = -1
         open_transactions: int = 0
         problem: str = ""
+        start_offset: int = -1
+        source_start_offset: int = -1
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -81,6 +83,8 @@ class DescribeMirrorLinksResponse(ResponseMessage, kw_only=True):
             ("ms_since_contact", "int64", (0, 32767), None, None, -1, -1, False, True),
             ("open_transactions", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("problem", "string", (0, 32767), None, None, -1, "", False, True),
+            ("start_offset", "int64", (0, 32767), None, (0, 32767), 0, -1, True, True),
+            ("source_start_offset", "int64", (0, 32767), None, (0, 32767), 1, -1, True, True),
         )
 
     class Topic(Struct, kw_only=True):
@@ -98,6 +102,19 @@ class DescribeMirrorLinksResponse(ResponseMessage, kw_only=True):
             ("source_topic_id", "uuid", (0, 32767), None, None, -1, ZERO_UUID, False, True),
             ("state", "int8", (0, 32767), None, None, -1, 0, False, True),
             ("partitions", "[]Partition", (0, 32767), None, None, -1, (), False, True),
+        )
+
+    class Reader(Struct, kw_only=True):
+        """A struct of DescribeMirrorLinksResponse."""
+
+        group_id: str = ""
+        topics: list[str] = []
+        problem: str = ""
+
+        FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
+            ("group_id", "string", (0, 32767), None, None, -1, "", False, True),
+            ("topics", "[]string", (0, 32767), None, None, -1, (), False, True),
+            ("problem", "string", (0, 32767), None, None, -1, "", False, True),
         )
 
     class Link(Struct, kw_only=True):
@@ -120,6 +137,8 @@ class DescribeMirrorLinksResponse(ResponseMessage, kw_only=True):
         ms_since_sync: int = -1
         problems: list[str] = []
         topics: list[DescribeMirrorLinksResponse.Topic] = []
+        knows_readers: bool = False
+        left_behind: list[DescribeMirrorLinksResponse.Reader] = []
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("name", "string", (0, 32767), None, None, -1, "", False, True),
@@ -139,4 +158,6 @@ class DescribeMirrorLinksResponse(ResponseMessage, kw_only=True):
             ("ms_since_sync", "int64", (0, 32767), None, None, -1, -1, False, True),
             ("problems", "[]string", (0, 32767), None, None, -1, (), False, True),
             ("topics", "[]Topic", (0, 32767), None, None, -1, (), False, True),
+            ("knows_readers", "bool", (0, 32767), None, (0, 32767), 0, False, True, True),
+            ("left_behind", "[]Reader", (0, 32767), None, (0, 32767), 1, (), True, True),
         )

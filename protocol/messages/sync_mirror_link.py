@@ -102,10 +102,12 @@ class SyncMirrorLinkResponse(ResponseMessage, kw_only=True):
         is_active_at_source: bool = False
         is_active_here: bool = False
         offsets: list[SyncMirrorLinkResponse.Offset] = []
+        is_share: bool = False
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("group_id", "string", (0, 32767), None, None, -1, "", False, True),
             ("is_active_at_source", "bool", (0, 32767), None, None, -1, False, False, True),
             ("is_active_here", "bool", (0, 32767), None, None, -1, False, False, True),
             ("offsets", "[]Offset", (0, 32767), None, None, -1, (), False, True),
+            ("is_share", "bool", (0, 32767), None, (0, 32767), 0, False, True, True),
         )

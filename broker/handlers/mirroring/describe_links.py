@@ -53,6 +53,7 @@ def _link(parts: BrokerParts, link: MirrorLinkRecord) -> DescribeMirrorLinksResp
     follower = parts.followers.running.get(link.name)
     if follower is not None:
         described.problems = list(follower.problems)
+        described.knows_readers, described.left_behind = follower.left_behind is not None, follower.left_behind or []
         if follower.synced_at is not None:
             described.ms_since_sync = _ms(trio.current_time() - follower.synced_at)
     return described
@@ -89,6 +90,7 @@ def _partition(
         described.source_end_offset, described.copied_offset = progress.source_end_offset, progress.copied_offset
         described.open_transactions, described.problem = progress.open_transactions, progress.problem[:_LONGEST_PROBLEM]
         if progress.source_end_offset >= 0:
+            described.start_offset, described.source_start_offset = progress.start_offset, progress.source_start_offset
             described.lag_records, described.lag_ms = progress.lag_records, _ms(progress.lag_seconds)
             described.ms_since_contact = _ms(progress.seconds_since_contact)
     return described

@@ -36,8 +36,8 @@ log = get_logger("barnabas.broker.mirror")
 
 _MOST_UNREPLICATED: Final = 32 << 20
 """Bytes by which the leader may be ahead of its followers. More would drive them out of the ISR."""
-_SHORTEST_GRACE_MS: Final = 600_000
-"""A copy may be behind for this long, however short `delete.retention.ms` is. Otherwise it might never catch up."""
+_SHORTEST_REPORT_MS: Final = 150_000
+"""The least time between two reports that a compacted copy is level. An old one can only cause a needless stop."""
 _DOUBT_SECONDS: Final = 5.0
 """A sign that a stale answer could also explain must last for this long."""
 _RETRY_SECONDS: Final = 1.0
@@ -53,6 +53,8 @@ class Progress(msgspec.Struct, frozen=True):
     seconds_since_contact: float
     open_transactions: int
     problem: str
+    start_offset: int
+    source_start_offset: int
 
 
 class PartitionCopy:
@@ -156,6 +158,8 @@ class PartitionCopy:
             seconds_since_contact=now - lag.heard_at,
             open_transactions=sum(state.txn_first_offset >= 0 for state in self.partition.log.producers),
             problem=self.problem if self.is_copying else "",
+            start_offset=self.partition.log.log_start_offset,
+            source_start_offset=self._source_start,
         )
 
     # The metadata and the replicas
@@ -354,12 +358,10 @@ class PartitionCopy:
     # Compacted topics. The source's cleaner keeps a tombstone or a marker for `delete.retention.ms` after it has
     # removed the records before it. A copy that has those records must get there within that time.
 
-    def _grace_ms(self) -> int:
-        return max(self.partition.log.config.delete_retention_ms, _SHORTEST_GRACE_MS)
-
     def _note_caught_up(self) -> None:
         self._caught_up_ms = self._manager.wall_clock_ms()
-        if self.report is None and self._caught_up_ms - self.record.caught_up_ms > self._grace_ms() // 4:
+        pause = max(self.partition.log.config.delete_retention_ms // 4, _SHORTEST_REPORT_MS)
+        if self.report is None and self._caught_up_ms - self.record.caught_up_ms > pause:
             self._submit(replace(self.record, caught_up_ms=self._caught_up_ms))
 
     def _date_the_end(self, coming: RecordBatch) -> None:
@@ -375,7 +377,8 @@ class PartitionCopy:
         replica_log, now_ms = self.partition.log, self._manager.wall_clock_ms()
         if replica_log.log_start_offset == self.end_offset:
             self._note_caught_up()
-        if now_ms - self._caught_up_ms > self._grace_ms() and batches.has_gaps(taken, self.end_offset):
+        is_late = now_ms - self._caught_up_ms > replica_log.config.delete_retention_ms
+        if is_late and batches.has_gaps(taken, self.end_offset):
             detail = (
                 "the copy was behind for longer than delete.retention.ms, so the source's cleaner may have removed"
                 " tombstones or markers before they were copied. If this happens again, raise that setting there"

@@ -34,6 +34,14 @@ _IF_BROKERS_SET_THEM: Final = (
     "message.timestamp.type",
     "min.compaction.lag.ms",
 )
+_FOR_EVER: Final = str(2**63 - 1)
+_OF_REDPANDA: Final = {
+    ("cleanup.policy", "none"): "",
+    ("delete.retention.ms", "-1"): _FOR_EVER,
+    ("segment.ms", "-1"): _FOR_EVER,
+}
+"""Values that turn something off there, and that Kafka does not allow."""
+_OF_QUEUES: Final = ("share.", "errors.deadletterqueue.")
 
 
 def is_followed(name: str) -> bool:
@@ -43,7 +51,11 @@ def is_followed(name: str) -> bool:
 
 def setting_changes(source: Iterable[ConfigValue], here: Mapping[str, str]) -> dict[str, str | None]:
     """The changes that give a topic with the settings `here` those of its source. None removes a setting."""
-    wanted = {each.name: each.value for each in source if each.value is not None and _is_copied(each)}
+    wanted = {
+        each.name: _in_our_words(each.name, each.value)
+        for each in source
+        if each.value is not None and _is_copied(each)
+    }
     changes: dict[str, str | None] = {name: None for name in here if is_followed(name) and name not in wanted}
     return changes | {name: value for name, value in wanted.items() if here.get(name) != value}
 
@@ -53,10 +65,24 @@ def refusal_of(setting: ConfigValue) -> str | None:
     if setting.value is None or setting.name in _ALWAYS or not _is_copied(setting):
         return None
     try:
-        topic_configs()[setting.name].parse(setting.value)
+        topic_configs()[setting.name].parse(_in_our_words(setting.name, setting.value))
     except WireError as error:
         return error.message
     return None
+
+
+def _in_our_words(name: str, value: str) -> str:
+    return _OF_REDPANDA.get((name, value), value)
+
+
+def queue_setting_changes(source: Iterable[ConfigValue], here: Iterable[ConfigValue]) -> dict[str, str]:
+    """The changes that give a share group what is set for it at the source. What is set only here stays."""
+    own = {each.name: each.value for each in here if each.name.startswith(_OF_QUEUES)}
+    return {
+        each.name: each.value
+        for each in source
+        if each.source == "group" and each.value is not None and own.get(each.name, each.value) != each.value
+    }
 
 
 def _is_copied(setting: ConfigValue) -> bool:

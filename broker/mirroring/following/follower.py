@@ -12,6 +12,7 @@ import trio
 from barnabas.broker.channels.controller_channel import ControllerChannel, ControllerUnavailable
 from barnabas.broker.context import BrokerContext
 from barnabas.broker.mirroring.following.groups import GroupCopier, GroupState, Memory
+from barnabas.broker.mirroring.following.left_behind import Reader, left_behind
 from barnabas.broker.mirroring.following.topics import TopicCopier, is_same_topic
 from barnabas.broker.mirroring.source import source_cluster
 from barnabas.client.admin.transactions import describe_producers
@@ -30,6 +31,7 @@ log = get_logger("barnabas.broker.mirror_follower")
 
 _TIMEOUT: Final = 15.0
 _LEADER_PATIENCE: Final = 2.0
+_SURVEY_SECONDS: Final = 60.0
 _MOST_PROBLEMS: Final = 50
 _LONGEST_PROBLEM: Final = 1000
 _FAILURES: Final = (ClientError, ConnectionLost, ControllerUnavailable, WireError)
@@ -40,6 +42,7 @@ class _Session(msgspec.Struct, frozen=True):
     source: Cluster
     topics: TopicCopier
     groups: GroupCopier
+    selection: Selection
 
 
 class Follower:
@@ -51,6 +54,10 @@ class Follower:
         """What the last pass could not do."""
         self.synced_at: float | None = None
         """When the last pass began that read the source's topics and groups."""
+        self.left_behind: list[Reader] | None = None
+        """The source's readers that the link does not copy. None before the first look."""
+        self._surveyed: set[Place] | None = None
+        self._next_survey = 0.0
         self._context: Final = context
         self._controller: Final = controller
         self._scope: Final = trio.CancelScope()
@@ -65,6 +72,8 @@ class Follower:
         """Keep what was known before the link was changed, paused or resumed."""
         if before.link.link_id == self.link.link_id and not before.link.is_closing:
             self._memory, self.synced_at = before._memory, before.synced_at
+            if before.link.groups == self.link.groups:
+                self.left_behind = before.left_behind
 
     def stop(self) -> None:
         """End the task."""
@@ -84,6 +93,7 @@ class Follower:
             source,
             TopicCopier(link, source, selection, context.cache, self._controller),
             GroupCopier(source, here, selection, self._followed, self._memory),
+            selection,
         )
         async with source, here:
             self._started.set()
@@ -152,17 +162,26 @@ class Follower:
                 self.synced_at = began
         elif self._is_following:
             self.synced_at = began
+        if self._is_following:
+            await self._survey(session, is_urgent=inspects)
         if inspects:
             answer.groups = [_described(group) for group in groups]
             answer.partitions = await self._inspect(session.source, problems)
 
-    def _followed(self) -> set[Place]:
+    async def _survey(self, session: _Session, *, is_urgent: bool) -> None:
+        """A source may have far more groups than the link copies, so they are not read in every pass."""
+        places = set(self._followed())
+        if is_urgent or places != self._surveyed or trio.current_time() >= self._next_survey:
+            self.left_behind = await left_behind(session.source, session.selection, places)
+            self._surveyed, self._next_survey = places, trio.current_time() + _SURVEY_SECONDS
+
+    def _followed(self) -> dict[Place, int]:
         """After a divergence, the source's offsets stand for other records than the same offsets here."""
         if self._scope.cancel_called:
-            return set()
+            return {}
         image = self._context.image()
         return {
-            (topic.name, index)
+            (topic.name, index): topic.partitions[index].cut_epoch
             for mirrored in image.mirrors.topics_of(self.link.name)
             if mirrored.state in (MirrorState.COPYING, MirrorState.PROMOTING)
             for topic in [image.topics.by_id[mirrored.topic_id]]
@@ -232,6 +251,7 @@ async def _ends(
 def _described(group: GroupState) -> SyncMirrorLinkResponse.Group:
     return _Answer.Group(
         group_id=group.name,
+        is_share=group.is_share,
         is_active_at_source=group.is_active_at_source,
         is_active_here=group.is_active_here,
         offsets=[

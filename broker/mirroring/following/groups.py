@@ -1,29 +1,30 @@
-"""Copies the committed offsets of a source's groups."""
+"""Copies the positions of a source's groups, and the settings of its share groups."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Final, TypeVar
 
 import msgspec
 import trio
 
-from barnabas.broker.mirroring.following.decisions import Seen, offset_to_commit
+from barnabas.broker.mirroring.following.decisions import Seen, offset_to_commit, queue_setting_changes
+from barnabas.broker.mirroring.following.positions import Offsets, Positions
+from barnabas.client.admin.configs import alter_configs, describe_configs
 from barnabas.client.admin.groups import list_groups
 from barnabas.client.admin.one_by_one import for_each
 from barnabas.client.admin_types import GroupListing
 from barnabas.client.cluster import Cluster
-from barnabas.client.coordinator import Coordinator, CoordinatorKind
+from barnabas.client.config_kinds import GROUP
 from barnabas.client.errors import ClientError
-from barnabas.client.groups.committed import CommitFailed, commit, fetch_committed
 from barnabas.client.offsets import Place, list_offsets
 from barnabas.client.positions import OffsetAndMetadata
 from barnabas.server.mirror_selection import Selection
 
 T = TypeVar("T")
-Offsets = dict[Place, OffsetAndMetadata]
 
 _WITHOUT_MEMBERS: Final = ("Empty", "Dead")
+_NO_SETTINGS: Final = "offsets are copied without the settings of a share group"
 _LEADER_PATIENCE: Final = 2.0
 _RENEW_SECONDS: Final = 3600.0
 """A group has no members here, so an offset that stands still would expire, perhaps just after a failover."""
@@ -34,6 +35,7 @@ class Memory(msgspec.Struct):
 
     seen: dict[str, dict[Place, Seen]] = {}
     renewed_at: float | None = None
+    cut_epochs: Mapping[Place, int] = {}
 
 
 class GroupState(msgspec.Struct):
@@ -44,24 +46,25 @@ class GroupState(msgspec.Struct):
     is_active_here: bool
     source: Offsets
     here: Offsets
+    is_share: bool
 
 
 class GroupCopier:
-    """`followed` gives the partitions whose offsets mean the same on both sides, as of now."""
+    """`followed` gives the partitions whose offsets mean the same on both sides now, each with its cut epoch."""
 
     def __init__(
         self,
         source: Cluster,
         here: Cluster,
         selection: Selection,
-        followed: Callable[[], Collection[Place]],
+        followed: Callable[[], Mapping[Place, int]],
         memory: Memory,
     ) -> None:
         self._source: Final = source
         self._here: Final = here
         self._selection: Final = selection
         self._followed: Final = followed
-        self._coordinators: dict[str, tuple[Coordinator, Coordinator]] = {}
+        self._sides: dict[tuple[str, str], tuple[Positions, Positions]] = {}
         self._memory: Final = memory
 
     async def copy(self, problems: list[str], *, require_stable: bool) -> list[GroupState]:
@@ -69,12 +72,9 @@ class GroupCopier:
 
         `require_stable`: wait for the source's open transactions that have offsets in them.
         """
-        listed = {
-            each.group: each
-            for each in await list_groups(self._source)
-            if each.type.lower() != "share" and self._selection.has_group(each.group)
-        }
-        self._coordinators = {name: self._coordinators.get(name) or self._new_coordinators(name) for name in listed}
+        listed = {each.group: each for each in await list_groups(self._source) if self._selection.has_group(each.group)}
+        sides = {name: self._sides_of(each) for name, each in listed.items()}
+        self._sides = {(name, listed[name].type): each for name, each in sides.items()}
         memory, now = self._memory, trio.current_time()
         seen = memory.seen = {name: memory.seen.get(name, {}) for name in listed}
         renews = memory.renewed_at is not None and now - memory.renewed_at >= _RENEW_SECONDS
@@ -84,34 +84,54 @@ class GroupCopier:
             return []
         active_here = {each.group for each in await list_groups(self._here) if _is_active(each)}
         followed = self._followed()
+        for place, _ in followed.items() - memory.cut_epochs.items():  # a move by a cut would pass for a reset here
+            for of_group in seen.values():
+                of_group.pop(place, None)
+        memory.cut_epochs = {**memory.cut_epochs, **followed}
 
         async def read(name: str) -> GroupState:
-            there, here = self._coordinators[name]
-            found = await fetch_committed(there, name, None, require_stable=require_stable)
-            source = {place: offset for place, offset in found.items() if place in followed}
-            local = await fetch_committed(here, name, source, require_stable=False) if source else {}
-            return GroupState(name, _is_active(listed[name]), name in active_here, source, local)
+            there, here = sides[name]
+            source = await there.read(followed, require_stable=require_stable)
+            local = await here.read(source) if source else {}
+            return GroupState(name, _is_active(listed[name]), name in active_here, source, local, there.is_share)
 
         groups = [each for each in _succeeded((await for_each(listed, read)).values(), problems) if each.source]
         # The ends come after the offsets, so that no consumer here can have committed beyond them.
         ends = await self._ends({place for group in groups for place in group.source}, problems)
         idle = {group.name: group for group in groups if not group.is_active_here}
-        outcomes = await for_each(idle, lambda name: self._commit(idle[name], ends, seen[name], renews))
+        outcomes = await for_each(idle, lambda name: self._commit(idle[name], sides[name][1], ends, seen[name], renews))
         _succeeded(outcomes.values(), problems)
+        if queues := [name for name, group in idle.items() if group.is_share]:
+            await self._copy_settings(queues, problems)
         return groups
 
-    def _new_coordinators(self, name: str) -> tuple[Coordinator, Coordinator]:
-        return (
-            Coordinator(self._source, CoordinatorKind.GROUP, name, shares_connection=True),
-            Coordinator(self._here, CoordinatorKind.GROUP, name, shares_connection=True),
-        )
+    def _sides_of(self, group: GroupListing) -> tuple[Positions, Positions]:
+        known = self._sides.get((group.group, group.type))
+        return known or (Positions(self._source, group), Positions(self._here, group))
+
+    async def _copy_settings(self, names: list[str], problems: list[str]) -> None:
+        """They decide where a share group begins, whether it gets aborted records, and where its dead letters go."""
+        both = [await describe_configs(cluster, GROUP, names) for cluster in (self._source, self._here)]
+        changes: dict[str, dict[str, str]] = {}
+        for name in names:
+            source, here = both[0][name], both[1][name]
+            if isinstance(source, ClientError):
+                problems.append(f"{_NO_SETTINGS}, which need DESCRIBE_CONFIGS at the source: {source}")
+            elif isinstance(here, ClientError):
+                problems.append(f"{_NO_SETTINGS}: {here}")
+            elif changed := queue_setting_changes(source, here):
+                changes[name] = changed
+        outcomes = await alter_configs(self._here, GROUP, changes) if changes else {}
+        problems += (f"{_NO_SETTINGS}: {error}" for error in outcomes.values() if error is not None)
 
     async def _ends(self, places: set[Place], problems: list[str]) -> dict[Place, int]:
         found = await list_offsets(self._here, dict.fromkeys(sorted(places), "latest"), patience=_LEADER_PATIENCE)
         _succeeded(found.values(), problems)
         return {place: each.offset for place, each in found.items() if not isinstance(each, ClientError)}
 
-    async def _commit(self, group: GroupState, ends: dict[Place, int], seen: dict[Place, Seen], renews: bool) -> None:
+    async def _commit(
+        self, group: GroupState, target: Positions, ends: dict[Place, int], seen: dict[Place, Seen], renews: bool
+    ) -> None:
         """The commit names no member, so the coordinator refuses it if the group has got one meanwhile."""
         followed = self._followed()
         wanted: Offsets = {}
@@ -121,7 +141,7 @@ class GroupCopier:
             before = seen.get(place)
             here = group.here[place].offset if place in group.here else None
             offset = offset_to_commit(source.offset, here, ends[place], before)
-            if offset is None and renews and here == source.offset:
+            if offset is None and renews and not group.is_share and here == source.offset:
                 offset = here
             if offset is not None:
                 wanted[place] = OffsetAndMetadata(offset, source.metadata)  # the source's epochs mean nothing here
@@ -131,9 +151,7 @@ class GroupCopier:
                 seen[place] = Seen(None if before is None else before.copied, here)
         if not wanted:
             return
-        try:
-            refused = await commit(self._coordinators[group.name][1], group.name, wanted)
-        except CommitFailed:
+        if (refused := await target.set(wanted)) is None:
             group.is_active_here = True
             return
         for place, committed in wanted.items():

@@ -173,7 +173,7 @@ def test_an_offset_that_stands_still_is_committed_again(old, new, monkeypatch):
 def test_a_reversal_deletes_only_what_it_has_listed(old, new, monkeypatch):
     old.running.create_topic("asked")
     assert "no matching group" in link(old, new, "asked").err
-    assert "no matching group" in new.must(f"mirror promote asked {PATIENT}").err
+    new.must(f"mirror promote asked {PATIENT}")
     old.write("asked", b"listed")
     monkeypatch.setattr("barnabas.cli.mirror.command._agree", lambda *_: old.write("asked", b"during the question"))
     assert "still write to asked-0" in old.refusal(f"mirror reverse asked --source-bootstrap {new.bootstrap}")
@@ -239,6 +239,7 @@ def test_the_copy_goes_on_after_retention_has_outrun_it(old, new):
     new.must("mirror resume late")
     eventually(lambda: new.topic("late", "late")["state"] == "stopped")
     assert new.topic("late", "late")["partitions"][0]["stop"]["reason"] == "outrun"
+    assert "the source begins only at 3" in new.run("mirror verify late --json").json[0]["difference"]
     assert "barnabas mirror recover late late" in new.refusal("mirror promote late")
     assert "mirror-stopped" in [each["check"] for each in new.run("doctor --between 0 --json").json["findings"]]
     new.must("mirror recover late --discard")

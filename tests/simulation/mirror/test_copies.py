@@ -190,7 +190,7 @@ async def test_a_topic_that_is_made_again_stops_the_copy(source, target):
 
 @in_two_clusters(settings=_CLEANING)
 async def test_a_copy_that_may_have_missed_a_tombstone_stops(source, target):
-    await linked(source, target, b"a", delete_retention_ms=0, **_COMPACTED)
+    await linked(source, target, b"a", delete_retention_ms=1000, **_COMPACTED)
     await target.alter_link(paused=1)
     await write(source, None, key=b"k", at=START_MS + 10)
     for number in range(1, 6):
@@ -198,7 +198,6 @@ async def test_a_copy_that_may_have_missed_a_tombstone_stops(source, target):
         await trio.sleep(1)
     assert b"k" not in dict((await source.records(*PLACE)).values())
     await restart(target)
-    target.cluster.nodes[0].set_clock(3_600_000)
     await target.alter_link(paused=0)
     assert await stop_of(target) == (StopReason.OUTRUN, 0)
 

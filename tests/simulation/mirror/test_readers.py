@@ -1,11 +1,17 @@
 """Groups of every kind, when a log's end moves back and when a link ends."""
 
+import pytest
 import trio
 
 from barnabas.client.admin import Admin
+from barnabas.client.config_kinds import GROUP
 from barnabas.client.queues.share_consumer import ShareConsumer
-from tests.simulation.mirror.sites import PATIENCE, until_copied
-from tests.simulation.mirror.test_copies import PLACE, in_two_clusters, linked, restart, stop_of, write
+from barnabas.operations.mirror import cuts, ending
+from barnabas.operations.mirror.links import Source
+from barnabas.protocol.acls import Acl
+from barnabas.protocol.mirror_actions import TopicAction
+from tests.simulation.mirror.sites import LINK, PATIENCE, until_copied
+from tests.simulation.mirror.test_copies import PLACE, in_two_clusters, linked, restart, stop_of, trim, write
 
 _QUEUES = {
     "share.coordinator.state.topic.replication.factor": 1,
@@ -85,3 +91,79 @@ async def test_a_worker_that_runs_through_a_recovery_gets_the_replaced_records(s
         nursery.start_soon(recover)
         assert await work(target, b"c") == [b"lost", b"a", b"b", b"c"]
     assert await positions(target) == (1, 4)
+
+
+async def promote(site, **options):
+    async with site.client() as client:
+        await ending.promote(client, LINK, wait=10, **options)
+
+
+@in_two_clusters(settings=_QUEUES)
+async def test_a_queue_is_named_until_it_is_copied_and_then_keeps_its_backlog(source, target):
+    await linked(source, target, b"done", b"waiting")
+    await place_groups(source, 1)
+    await source.admin(
+        lambda admin: admin.alter_configs(GROUP, {"workers": {"share.isolation.level": "read_committed"}})
+    )
+    with pytest.raises(ending.NotReady, match=r"group readers reads t .* group workers reads t"):
+        await promote(target)
+    await target.alter_link(groups=[".*"])
+    await promote(target)
+    assert await work(target, b"waiting") == [b"waiting"]
+    assert dict(target.image.configs.of(GROUP, "workers")) == {"share.isolation.level": "read_committed"}
+
+
+@in_two_clusters(settings=_QUEUES)
+async def test_a_queue_that_has_not_begun_begins_as_it_would_have_at_the_source(source, target):
+    await linked(source, target, b"waiting")
+    await source.admin(lambda admin: admin.alter_share_group_offsets("workers", {PLACE: -1}))
+    await source.admin(lambda admin: admin.alter_configs(GROUP, {"workers": {"share.auto.offset.reset": "earliest"}}))
+    await target.alter_link(groups=[".*"])
+    await promote(target)
+    assert await work(target, b"waiting") == [b"waiting"]
+
+
+@in_two_clusters(
+    settings={
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "allow.everyone.if.no.acl.found": True,
+    }
+)
+async def test_a_source_that_may_hide_groups_holds_a_promotion_up(source, target):
+    await linked(source, target, b"a")
+    await source.admin(lambda admin: admin.create_acls([Acl("cluster", "kafka-cluster", "User:*", "cluster_action")]))
+    with pytest.raises(ending.NotReady, match="may DESCRIBE the cluster"):
+        await promote(target)
+    await promote(target, only_copied_groups=True)
+
+
+async def reverse(old, new):
+    """Returns the listed losses."""
+    async with old.client() as client, new.client() as other:
+        plan = await cuts.plan_reversal(Admin(client), other, LINK)
+        await cuts.reverse(Admin(client), Source(new.cluster.bootstrap), plan)
+    return cuts.losses(plan)
+
+
+@in_two_clusters(settings=_QUEUES)
+async def test_a_reversal_lists_all_that_it_deletes_and_moves_groups_only_to_the_cut(old, new):
+    await linked(old, new, b"a", b"b", cleanup_policy="compact,delete")
+    await new.make_writable(TopicAction.FAIL_OVER, ["t"])
+    await write(old, b"stray", key=b"k")
+    await place_groups(old, 3)
+    await trim(new, 1)
+    end, start = await reverse(old, new)
+    assert "1 record from offset 2 on never reached the source; as it is compacted, all earlier" in end
+    assert "has deleted the offsets 0 to 0" in start
+    await until_copied(new, old, ["t"])
+    assert await positions(old) == (2, 2)
+
+
+@in_two_clusters()
+async def test_a_copy_without_the_oldest_records_is_not_promoted(old, new):
+    await linked(old, new, b"a", b"b")
+    await new.make_writable(TopicAction.FAIL_OVER, ["t"])
+    await trim(old, 1)
+    await reverse(old, new)
+    with pytest.raises(ending.NotReady, match="begins at offset 0, and the copy only at 1"):
+        await promote(old)

@@ -5,12 +5,13 @@ from dataclasses import replace
 from barnabas.metadata.mirror_records import MirrorState, StopReason
 from barnabas.operations.mirror import cuts, ending, links
 from barnabas.operations.mirror.status import LinkStatus, PartitionStatus, Stop, TopicStatus
-from barnabas.operations.mirror.verify import Compared
+from barnabas.operations.mirror.verify import Compared, Verdict
 from tests.support.cli.command_harness import FakeAdmin, FakeClient
 
 
 def partition(index=0, copied=10, source=10, **fields):
     known = {"leader": 1, "stop": None, "end_offset": None, "last_source_epoch": 0, "seconds_since_contact": 0.2}
+    known |= {"start_offset": 0, "source_start_offset": 0}
     lag = {"lag_records": source - copied, "lag_seconds": (source - copied) / 10}
     return PartitionStatus(index=index, copied_offset=copied, source_end_offset=source, **known | lag | fields)
 
@@ -38,6 +39,7 @@ def link(*topics, **fields):
         seconds_since_sync=3.0,
         problems=[],
         topics=topics,
+        left_behind=[],
     )
     return replace(usual, **fields)
 
@@ -58,7 +60,8 @@ def stand_in_for_mirrors(monkeypatch):
     monkeypatch.setattr(FakeAdmin, "cluster", None, raising=False)
     monkeypatch.setattr("barnabas.cli.mirror.command.Cluster", FakeClient())
     compared = [Compared("orders", 0, 0, 10, 9), Compared("orders", 1, 0, 10, 7, "offset 7 has another value")]
-    for name, value in {"link_status": OLD, "list_links": [OLD], "compare": compared}.items():
+    found = {"link_status": OLD, "list_links": [OLD], "compare": Verdict(compared, []), "compacted_among": {"orders"}}
+    for name, value in found.items():
         monkeypatch.setattr(f"barnabas.cli.mirror.command.{name}", returning(value))
     for module, name, value in (
         (links, "preview_link", ["orders"]),

@@ -12,6 +12,7 @@ from barnabas.broker.mirroring.following.decisions import (
 from barnabas.client.admin_types import ConfigValue
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.properties.portable import from_portable
+from barnabas.metadata.topic_configs import topic_configs
 from barnabas.protocol.acls import Acl, AclOperation, AclPattern, AclResource
 from barnabas.server.mirror_selection import Selection
 
@@ -93,3 +94,17 @@ def test_acls_are_copied_if_they_cover_the_links_names():
 def test_a_link_names_no_file_of_a_broker_and_no_nonsense(setting):
     with pytest.raises(ConfigurationError, match=setting[0]):
         from_portable([setting])
+
+
+@pytest.mark.parametrize(
+    ("name", "theirs", "ours"),
+    [
+        ("delete.retention.ms", "-1", str(2**63 - 1)),
+        ("segment.ms", "-1", str(2**63 - 1)),
+        ("cleanup.policy", "none", ""),
+    ],
+)
+def test_redpandas_values_get_a_form_that_is_valid_here(name, theirs, ours):
+    setting = ConfigValue(name, theirs, "topic", False, False)
+    assert (refusal_of(setting), setting_changes([setting], {})) == (None, {name: ours})
+    topic_configs()[name].parse(ours)

@@ -16,13 +16,15 @@ from barnabas.cli.connection.operating import operate
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import EXIT_FAILED, CommandError, UsageError
 from barnabas.cli.mirror import view
+from barnabas.cli.terminal.output import on_one_line
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
 from barnabas.client.cluster import Cluster
 from barnabas.operations.mirror import cuts, ending, links
 from barnabas.operations.mirror.links import LinkSettings, Source
+from barnabas.operations.mirror.requests import compacted_among
 from barnabas.operations.mirror.status import link_status, list_links
-from barnabas.operations.mirror.verify import Compared
+from barnabas.operations.mirror.verify import Verdict
 from barnabas.operations.mirror.verify import verify as compare
 from barnabas.operations.notation import parse_bytes, parse_duration
 from barnabas.operations.wording import counted, listed
@@ -66,6 +68,10 @@ Interval = Annotated[
     typer.Option(metavar="DURATION", help="How often to copy new topics, settings and offsets.", show_default="5s"),
 ]
 DryRun = Annotated[bool, typer.Option("--dry-run", help="Only show what would happen.")]
+OnlyCopied = Annotated[
+    bool,
+    typer.Option("--only-copied-groups", help="Leave behind the groups that the link does not copy or cannot see."),
+]
 Discard = Annotated[bool, typer.Option("--discard", help="Agree to delete the records that the command lists.")]
 
 
@@ -112,7 +118,7 @@ def status(
     *,
     access: Access,
 ) -> None:
-    """Show how far the copies lag, in records and in seconds, and why a partition has stopped."""
+    """Show how far the copies lag, in records and in seconds, and what else they lack."""
     if link is None:
         view.show_links(with_admin(access, lambda admin: list_links(admin.cluster)), as_json=as_json)
     else:
@@ -175,6 +181,7 @@ def promote(
     ignore_groups: Annotated[
         bool, typer.Option("--ignore-groups", help="Do not wait for groups. They may repeat or skip records.")
     ] = False,
+    only_copied_groups: OnlyCopied = False,
     moved: Annotated[
         list[str] | None,
         typer.Option("--moved-group", metavar="GROUP", help="This group has read on here, so it may be further here."),
@@ -199,6 +206,7 @@ def promote(
                 topics or (),
                 quiet=still,
                 waits_for_groups=not ignore_groups,
+                only_copied_groups=only_copied_groups,
                 moved=moved or (),
                 report=report,
             ),
@@ -214,6 +222,7 @@ def promote(
             wait=longest,
             quiet=still,
             waits_for_groups=not ignore_groups,
+            only_copied_groups=only_copied_groups,
             moved=moved or (),
             report=report,
         ),
@@ -261,7 +270,13 @@ def recover(
 
     This may delete records that only the copy has. To keep them instead, use `failover` for the topic.
     """
-    plans = cuts.plan_recovery(with_admin(access, lambda admin: link_status(admin.cluster, link)), topics or ())
+
+    async def look(admin: Admin) -> list[cuts.Recovery]:
+        found = await link_status(admin.cluster, link)
+        compacted = await compacted_among(admin, [topic.name for topic in found.chosen(topics or ()) if topic.stopped])
+        return cuts.plan_recovery(found, topics or (), compacted)
+
+    plans = with_admin(access, look)
     effects = [effect for plan in plans for effect in plan.effects]
     if not dry_run:
         if any(plan.deletes_records for plan in plans):
@@ -310,11 +325,12 @@ def verify(
     topics: Chosen = None,
     source_config: SourceConfig = None,
     source_bootstrap: SourceBootstrap = None,
+    only_copied_groups: OnlyCopied = False,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
-    """Compare the copies with the source, record by record. Exits with 1 if they differ.
+    """Compare the copies with the source, record by record. Exits with 1 if they differ, or are incomplete.
 
     This machine reads both sides. The brokers never give out the link's credentials, so a source with TLS or a login
     needs --source-config again.
@@ -322,14 +338,15 @@ def verify(
     has_source = source_config is not None or source_bootstrap is not None
     given = _source(source_config, source_bootstrap) if has_source else None
 
-    async def work(admin: Admin) -> list[Compared]:
+    async def work(admin: Admin) -> Verdict:
         found = await link_status(admin.cluster, link)
         async with _open(given or Source(found.bootstrap), access) as source:
-            return await compare(admin, source, found, topics or ())
+            return await compare(admin, source, found, topics or (), only_copied_groups=only_copied_groups)
 
-    compared = with_admin(access, work)
-    view.show_compared(compared, as_json=as_json)
-    if any(each.difference for each in compared):
+    verdict = with_admin(access, work)
+    view.show_compared(verdict.compared, as_json=as_json)
+    _list("the copy is not complete:", verdict.gaps)
+    if not verdict.passes:
         raise typer.Exit(EXIT_FAILED)
 
 
@@ -384,15 +401,15 @@ def _settings(
 
 
 def _list(title: str, lines: Sequence[str]) -> None:
-    for line in [title, *(f"  {each}" for each in lines)] if lines else ():
+    for line in [title, *(f"  {on_one_line(each)}" for each in lines)] if lines else ():
         say(line, err=True)
 
 
 def _agree(access: Access, losses: Sequence[str], discard: bool) -> None:
     """These records may be the last of their kind, so even a script has to agree."""
+    _list("this deletes records here:", losses)
     if discard:
         return
-    _list("this deletes records here:", losses)
     if not at_terminal():
         raise CommandError("nothing was changed; save what you need, and run the command again with --discard")
     confirm(access, "Delete these records", "No other cluster may have them.", yes=False)

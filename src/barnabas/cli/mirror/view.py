@@ -10,6 +10,7 @@ import typer
 
 from barnabas.cli.terminal.output import on_one_line, show_json, show_table
 from barnabas.cli.terminal.wrapping import say
+from barnabas.operations.mirror.completeness import gaps
 from barnabas.operations.mirror.ending import Ended
 from barnabas.operations.mirror.status import LinkStatus, PartitionStatus, TopicStatus
 from barnabas.operations.mirror.verify import Compared
@@ -42,7 +43,14 @@ def show_links(links: Sequence[LinkStatus], *, as_json: bool) -> None:
         show_table(
             ["link", "source", "state", "topics", "lag", "behind by", "problems"],
             [
-                [link.name, link.bootstrap, link.state, len(link.topics), *_lag(link), len([*link.troubles()])]
+                [
+                    link.name,
+                    link.bootstrap,
+                    link.state,
+                    len(link.topics),
+                    *_lag(link),
+                    len({*link.troubles(), *gaps(link)}),
+                ]
                 for link in links
             ],
         )
@@ -70,9 +78,8 @@ def show_link(link: LinkStatus, *, with_partitions: bool, as_json: bool) -> None
             ["topic", "state", "partitions", "lag", "behind by"],
             [[topic.name, link.state_of(topic), len(topic.partitions), *_lag(topic)] for topic in link.topics],
         )
-    lines = [*link.troubles()]
+    lines = list(dict.fromkeys([*link.troubles(), *gaps(link)]))
     for topic in link.topics:
-        lines += (f"{topic.name}-{index} has stopped: {stop}" for index, stop in topic.stopped)
         if topic.stopped:
             lines.append(f"  to go on: barnabas mirror recover {link.name} {topic.name}")
             lines.append(f"  to keep the copy as it is: barnabas mirror failover {link.name} {topic.name}")
@@ -151,6 +158,7 @@ def _link_json(link: LinkStatus) -> dict[str, Any]:
         "lag_records": link.lag_records,
         "lag_seconds": link.lag_seconds,
         "problems": [*link.troubles()],
+        "gaps": gaps(link),
         "topics": [
             {
                 "name": topic.name,

@@ -5,8 +5,9 @@ Each has a plan that says what would be lost, and a function that carries out ex
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final, Literal
 
 import trio
 
@@ -14,14 +15,13 @@ from barnabas.client.admin import Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.leader_epochs import LastRead, ask_where_epochs_end
 from barnabas.client.errors import ClientError
-from barnabas.client.groups.committed import CommitFailed
 from barnabas.client.metadata import TopicView
-from barnabas.client.offsets import Place
+from barnabas.client.offsets import Place, list_offsets
 from barnabas.metadata.mirror_records import StopReason
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report, ignore
 from barnabas.operations.mirror.links import LinkSettings, Source, change_link, store_link
-from barnabas.operations.mirror.requests import alter_topics, named, reach_source, sync, topic_at
+from barnabas.operations.mirror.requests import alter_topics, compacted_among, named, reach_source, sync, topic_at
 from barnabas.operations.mirror.status import (
     LinkStatus,
     PartitionStatus,
@@ -30,8 +30,11 @@ from barnabas.operations.mirror.status import (
     list_links,
     wait_for,
 )
-from barnabas.operations.wording import counted, listed, name_of
+from barnabas.operations.wording import counted, listed, listed_partitions, name_of
 from barnabas.protocol.mirror_actions import TopicAction
+from barnabas.server.mirror_selection import Selection
+
+_EMPTIED: Final = "as it is compacted, all earlier records are deleted too, and copied again"
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,24 +47,26 @@ class Recovery:
     deletes_records: bool
 
 
-def plan_recovery(link: LinkStatus, names: Sequence[str] = ()) -> list[Recovery]:
+def plan_recovery(link: LinkStatus, names: Sequence[str] = (), compacted: Collection[str] = ()) -> list[Recovery]:
     """For these topics, or for all that have stopped. Raises OperationError if none has."""
-    plans = [_recovery(topic) for topic in link.chosen(names) if topic.stopped]
+    plans = [_recovery(link, topic, topic.name in compacted) for topic in link.chosen(names) if topic.stopped]
     if not plans:
         raise OperationError(f"no partition of {listed(names) or f'mirror link {link.name}'} has stopped")
     return plans
 
 
-def _recovery(topic: TopicStatus) -> Recovery:
+def _recovery(link: LinkStatus, topic: TopicStatus, is_compacted: bool) -> Recovery:
     reasons = {stop.reason for _, stop in topic.stopped}
     if not reasons <= {StopReason.DIVERGED, StopReason.OUTRUN, StopReason.UNREADABLE}:
-        effect = (
-            f"{topic.name}: the whole copy is deleted, and the source's topic of this name is copied from its start"
-        )
+        is_selected = Selection(link.topic_patterns, link.excluded_topics, schemas=link.schemas).has_topic(topic.name)
+        after = "is copied from its start" if is_selected and not link.is_closing else "is no longer copied"
+        effect = f"{topic.name}: the whole copy is deleted with its groups' offsets, and the source's topic {after}"
         return Recovery(topic, [effect], is_anew=True, deletes_records=True)
     effects: list[str] = []
     for index, stop in topic.stopped:
         match stop.reason:
+            case StopReason.DIVERGED if is_compacted and stop.offset:
+                effect = f"the records from offset {stop.offset} on are replaced by the source's; {_EMPTIED}"
             case StopReason.DIVERGED:
                 effect = f"the records from offset {stop.offset} on are replaced by the source's"
             case StopReason.OUTRUN if not stop.offset:
@@ -105,23 +110,48 @@ async def _delete(admin: Admin, topic: TopicStatus) -> None:
 
 
 async def _rewind_groups(admin: Admin, cuts: Mapping[Place, int], report: Report) -> None:
-    """A group whose offset is beyond a cut would skip the records that take the place of those that it has read."""
+    """Move back and name the groups that have read beyond a cut. Refuses if one has members.
+
+    The brokers would move them too (`metadata/log_cuts.py`), but only once the cluster's features are upgraded.
+    """
     if not cuts:
         return
-    groups = [each.group for each in await admin.list_groups() if each.type.lower() != "share"]
-    for group, offsets in (await admin.offsets_of_groups(groups)).items():
+    groups = await admin.list_groups()
+    queues = [each.group for each in groups if each.type.lower() == "share"]
+    moves = {group: await _queue_beyond(admin, group, cuts) for group in queues}
+    for group, offsets in (
+        await admin.offsets_of_groups([each.group for each in groups if each.group not in moves])
+    ).items():
         if isinstance(offsets, ClientError):
             report(Notice(f"the offsets of a group may be beyond the cut: {offsets}"))
-            continue
-        beyond = {place: cuts[place] for place, each in offsets.items() if each.offset > cuts.get(place, each.offset)}
-        try:
-            refused = await admin.alter_group_offsets(group, beyond) if beyond else {}
-        except CommitFailed:
-            raise OperationError(
-                f"group {group} has read records that would be deleted: stop its members first"
-            ) from None
-        for error in filter(None, refused.values()):
+        else:
+            moves[group] = {
+                place: cuts[place] for place, each in offsets.items() if each.offset > cuts.get(place, each.offset)
+            }
+    moving = [each for each in groups if moves.get(each.group)]
+    if active := [each.group for each in moving if each.state not in ("Empty", "Dead")]:
+        raise OperationError(f"group {listed(active)} has read records that would be deleted: stop its members first")
+    for each in moving:
+        alter = admin.alter_share_group_offsets if each.group in queues else admin.alter_group_offsets
+        for error in filter(None, (await alter(each.group, moves[each.group])).values()):
             raise error
+        report(
+            Notice(f"moved group {each.group} back in {listed_partitions(sorted(moves[each.group]))}", is_warning=False)
+        )
+
+
+async def _queue_beyond(admin: Admin, group: str, cuts: Mapping[Place, int]) -> dict[Place, int]:
+    """A share group may have finished records after its start offset. Its lag shows that, but not which."""
+    offsets = {place: each for place, each in (await admin.share_group_offsets(group)).items() if place in cuts}
+    ends = await _offsets(admin.cluster, offsets, "latest")
+    starts: dict[Place, int] = {}
+    for place, each in offsets.items():
+        if isinstance(each, ClientError):
+            raise each
+        start = each.start_offset
+        if start is not None and (start > cuts[place] or start + (each.lag or 0) < ends[place]):
+            starts[place] = min(start, cuts[place])
+    return starts
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,13 +159,15 @@ class Reversal:
     """How this cluster's topics become copies of the other cluster's, which were copied from them.
 
     `forward` is the link in the other cluster. `cuts`: up to where both sides are the same. `lost`: the number of
-    offsets after that here.
+    offsets after that here. `trimmed`: the offsets before the cut that the other cluster has deleted since.
     """
 
     forward: LinkStatus
     topics: Sequence[TopicStatus]
     cuts: Mapping[Place, int]
     lost: Mapping[Place, int]
+    trimmed: Mapping[Place, range] = field(default_factory=dict)
+    compacted: Collection[str] = ()
 
 
 async def plan_reversal(admin: Admin, other: Cluster, name: str) -> Reversal:
@@ -164,14 +196,24 @@ async def plan_reversal(admin: Admin, other: Cluster, name: str) -> Reversal:
             )
         for each in topic.partitions[: len(here.partitions)]:
             cuts[topic.name, each.index] = await _common_end(admin.cluster, here, each)
-    lost: dict[Place, int] = {}
-    for place, end in (await admin.list_offsets(dict.fromkeys(cuts, "latest"))).items():
-        if isinstance(end, ClientError):
-            raise end
-        cuts[place] = min(cuts[place], end.offset)
-        if end.offset > cuts[place]:
-            lost[place] = end.offset - cuts[place]
-    return Reversal(forward, topics, cuts, lost)
+    ends = await _offsets(admin.cluster, cuts, "latest")
+    cuts = {place: min(cut, ends[place]) for place, cut in cuts.items()}
+    lost = {place: ends[place] - cut for place, cut in cuts.items() if ends[place] > cut}
+    starts, other_starts = await _offsets(admin.cluster, cuts, "earliest"), await _offsets(other, cuts, "earliest")
+    trimmed = {
+        place: gone for place, cut in cuts.items() if (gone := range(starts[place], min(other_starts[place], cut)))
+    }
+    compacted = await compacted_among(admin, sorted({topic for topic, _ in lost}))
+    return Reversal(forward, topics, cuts, lost, trimmed, compacted)
+
+
+async def _offsets(cluster: Cluster, places: Iterable[Place], which: Literal["earliest", "latest"]) -> dict[Place, int]:
+    found: dict[Place, int] = {}
+    for place, each in (await list_offsets(cluster, dict.fromkeys(places, which))).items():
+        if isinstance(each, ClientError):
+            raise each
+        found[place] = each.offset
+    return found
 
 
 async def _common_end(cluster: Cluster, topic: TopicView, copy: PartitionStatus) -> int:
@@ -228,19 +270,22 @@ async def reverse(admin: Admin, source: Source, plan: Reversal, report: Report =
 async def _refuse_new_records(admin: Admin, plan: Reversal, topics: Sequence[TopicStatus]) -> None:
     """The operator has agreed to lose only the records of the plan."""
     names = {topic.name for topic in topics}
-    ends = await admin.list_offsets({place: "latest" for place in plan.cuts if place[0] in names})
+    ends = await _offsets(admin.cluster, [place for place in plan.cuts if place[0] in names], "latest")
     for place, end in ends.items():
-        if isinstance(end, ClientError):
-            raise end
-        if end.offset > plan.cuts[place] + plan.lost.get(place, 0):
+        if end > plan.cuts[place] + plan.lost.get(place, 0):
             raise OperationError(
                 f"producers still write to {name_of(place)} here: stop them, and run the command again"
             )
 
 
 def losses(plan: Reversal) -> list[str]:
-    """A sentence for each partition that a reversal truncates."""
-    return [
-        f"{topic}-{index}: {counted(count, 'record')} from offset {plan.cuts[topic, index]} on never reached the source"
-        for (topic, index), count in sorted(plan.lost.items())
+    """A sentence for each range of records that a reversal deletes."""
+    ends = [
+        f"{name_of(place)}: {counted(count, 'record')} from offset {plan.cuts[place]} on never reached the source"
+        + (f"; {_EMPTIED}" if place[0] in plan.compacted and plan.cuts[place] else "")
+        for place, count in sorted(plan.lost.items())
+    ]
+    return ends + [
+        f"{name_of(place)}: the source has deleted the offsets {gone[0]} to {gone[-1]}, and a copy follows its start"
+        for place, gone in sorted(plan.trimmed.items())
     ]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 import trio
@@ -13,7 +13,8 @@ from barnabas.client.offsets import Place
 from barnabas.metadata.mirror_records import MirrorState
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report, ignore
-from barnabas.operations.mirror.readiness import doubts, obstacles
+from barnabas.operations.mirror.completeness import gaps
+from barnabas.operations.mirror.readiness import obstacles
 from barnabas.operations.mirror.requests import alter_topics, named, sync
 from barnabas.operations.mirror.status import LinkStatus, TopicStatus, link_status, wait_for
 from barnabas.operations.notation import duration_text
@@ -42,6 +43,13 @@ class Ended:
     left_behind: Mapping[Place, int] = field(default_factory=dict)
 
 
+@dataclass(frozen=True, slots=True)
+class _Groups:
+    are_awaited: bool
+    only_copied: bool
+    moved: Sequence[str]
+
+
 async def promote(
     cluster: Cluster,
     name: str,
@@ -50,13 +58,16 @@ async def promote(
     wait: float = 60.0,
     quiet: float = QUIET_SECONDS,
     waits_for_groups: bool = True,
+    only_copied_groups: bool = False,
     moved: Sequence[str] = (),
     report: Report = ignore,
 ) -> Ended:
     """Promote these topics, or the whole link. Raises NotReady if the source has not come to rest in `wait` seconds."""
     link = await link_status(cluster, name)
     if _copying(link, topics) or not (topics or link.is_closing):
-        link = await _wait_until_ready(cluster, name, topics, wait, quiet, waits_for_groups, moved, report)
+        link = await _wait_until_ready(
+            cluster, name, topics, wait, quiet, _Groups(waits_for_groups, only_copied_groups, moved), report
+        )
     chosen = link.chosen(topics)
     await alter_topics(cluster, name, TopicAction.PROMOTE, map(named, chosen), closes=not topics)
     ended = await _writable(cluster, name, topics)
@@ -76,13 +87,16 @@ async def rehearse_promotion(
     *,
     quiet: float = QUIET_SECONDS,
     waits_for_groups: bool = True,
+    only_copied_groups: bool = False,
     moved: Sequence[str] = (),
     report: Report = ignore,
 ) -> list[str]:
     """The topics that `promote` would make writable now. Raises NotReady with what it would wait for."""
     if not _copying(link := await link_status(cluster, name), topics) and (topics or link.is_closing):
         return []
-    link = await _wait_until_ready(cluster, name, topics, 0, quiet, waits_for_groups, moved, report)
+    link = await _wait_until_ready(
+        cluster, name, topics, 0, quiet, _Groups(waits_for_groups, only_copied_groups, moved), report
+    )
     return [topic.name for topic in _copying(link, topics)]
 
 
@@ -106,8 +120,7 @@ async def _wait_until_ready(
     names: Sequence[str],
     wait: float,
     quiet: float,
-    waits_for_groups: bool,
-    moved: Sequence[str],
+    groups: _Groups,
     report: Report,
 ) -> LinkStatus:
     deadline, reminder = trio.current_time() + wait, trio.current_time()
@@ -117,29 +130,21 @@ async def _wait_until_ready(
         before, now = now, await sync(cluster, name, inspects=True)
         link = await link_status(cluster, name)
         topics = _copying(link, names)
-        reasons = [text for text in now.problems if _concerns(text, names, waits_for_groups)]
+        reasons = gaps(
+            replace(link, problems=now.problems),
+            names,
+            with_groups=groups.are_awaited,
+            only_copied_groups=groups.only_copied,
+        )
         if now.partitions or not reasons:
-            reasons += obstacles(topics, before, now, waits_for_groups=waits_for_groups, moved=moved)
-        is_late = trio.current_time() >= deadline
-        if waits_for_groups and now.partitions and (is_late or not reasons):
-            for doubt in doubts(link, topics, now):
-                report(Notice(doubt))
+            reasons += obstacles(topics, before, now, waits_for_groups=groups.are_awaited, moved=groups.moved)
         if not reasons:
             return link
-        if is_late:
+        if trio.current_time() >= deadline:
             raise NotReady(reasons)
         if trio.current_time() >= reminder:
             report(Notice(f"waiting: {'; '.join(reasons[:5])}", is_warning=False))
             reminder = trio.current_time() + _REMINDER_SECONDS
-
-
-def _concerns(problem: str, names: Sequence[str], waits_for_groups: bool) -> bool:
-    """The follower's problems begin with their subject."""
-    if problem.startswith("setting "):
-        return False
-    if problem.startswith("topic "):
-        return not names or problem.split()[1] in names
-    return waits_for_groups or not problem.startswith("offsets ")
 
 
 async def fail_over(cluster: Cluster, name: str, topics: Sequence[str] = ()) -> Ended:
@@ -162,7 +167,7 @@ def risks(link: LinkStatus, names: Sequence[str] = ()) -> Iterator[str]:
         yield f"{topic.name}: {counted(known, 'record')} known to be missing, and {since}"
         if count := sum(each.open_transactions for each in topic.partitions):
             yield f"{topic.name}: {counted(count, 'open transaction')} to abort, even if committed at the source"
-        yield from (f"{topic.name}-{index} has stopped: {stop}" for index, stop in topic.stopped)
+    yield from gaps(link, names)
     if topics and not link.group_patterns:
         yield "the link copies no offsets of groups"
     elif topics:

@@ -13,7 +13,6 @@ from barnabas.client.errors import BrokerError
 from barnabas.client.security import SecuritySettings
 from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.events import Notice, Report, ignore
-from barnabas.operations.mirror.readiness import NO_GROUPS
 from barnabas.operations.mirror.requests import alter_link, check_source, sync
 from barnabas.operations.mirror.status import LinkStatus, link_status, list_links, wait_for
 from barnabas.operations.wording import listed
@@ -60,7 +59,12 @@ async def create_link(
     if link.group_patterns and link.topics and not link.problems:
         look = await sync(cluster, name, inspects=True)
         if look.partitions and not look.groups and not any(text.startswith("offsets ") for text in look.problems):
-            report(Notice(NO_GROUPS))
+            report(
+                Notice(
+                    "the source shows no matching group with offsets in these topics; "
+                    "it hides the groups that the link's user may not DESCRIBE"
+                )
+            )
     return link
 
 

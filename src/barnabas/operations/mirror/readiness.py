@@ -1,4 +1,4 @@
-"""Decides whether topics can be promoted, from two looks at the source. Pure.
+"""Decides whether complete topics (`completeness.py`) can be promoted now, from two looks at the source. Pure.
 
 They can if the source has stood still between the looks, the copy has all of it, and so have the groups' offsets.
 """
@@ -9,14 +9,10 @@ from collections.abc import Collection, Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Final
 
-from barnabas.operations.mirror.status import LinkStatus, TopicStatus
+from barnabas.operations.mirror.status import TopicStatus
 from barnabas.operations.wording import counted, listed, listed_partitions
 from barnabas.protocol.messages.sync_mirror_link import SyncMirrorLinkResponse as Look
 
-NO_GROUPS: Final = (
-    "the source shows no matching group with offsets in these topics; "
-    "it hides the groups that the link's user may not DESCRIBE"
-)
 _RECENT_MS: Final = 10_000
 """A producer counts as writing if its last record is at most this much older than the partition's newest."""
 _LAST_MS: Final = 253_402_300_799_000
@@ -33,15 +29,6 @@ def obstacles(
     return found
 
 
-def doubts(link: LinkStatus, topics: Sequence[TopicStatus], now: Look) -> Iterator[str]:
-    """What may make groups skip or repeat records after a promotion, and may also be what the operator wants."""
-    names = {topic.name for topic in topics}
-    if names and not link.group_patterns:
-        yield "the link has no --groups, so each group starts where its auto.offset.reset says"
-    elif names and not any(_positions(group, names) for group in now.groups):
-        yield NO_GROUPS
-
-
 def _of_skips(names: set[str], now: Look, moved: Collection[str]) -> Iterator[str]:
     """Only the operator knows whether such a group has read on here, or was reset at the source."""
     for group in now.groups:
@@ -51,8 +38,9 @@ def _of_skips(names: set[str], now: Look, moved: Collection[str]) -> Iterator[st
             if each.topic in names and each.local_offset > each.source_offset
         ]
         if ahead and not group.is_active_here and group.group_id not in moved:
+            noun = "share" if group.is_share else "group"
             yield (
-                f"group {group.group_id} would skip records in {listed(ahead)}: run `barnabas group reset-offsets` "
+                f"group {group.group_id} would skip records in {listed(ahead)}: run `barnabas {noun} reset-offsets` "
                 "here, or name it with --moved-group if it has read them here"
             )
 

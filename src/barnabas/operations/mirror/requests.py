@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, TypeVar
 
+from barnabas.client.admin import TOPIC, Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError, check
 from barnabas.operations.errors import InvalidInput, OperationError
@@ -81,6 +82,17 @@ async def reach_source(source: Cluster) -> None:
         raise OperationError(
             f"this machine cannot read the source: {error}; --source-config gives its address, TLS and login"
         ) from None
+
+
+async def compacted_among(admin: Admin, names: Sequence[str]) -> set[str]:
+    """Raises BrokerError if the settings of one of these topics cannot be read."""
+    found: set[str] = set()
+    for name, settings in (await admin.describe_configs(TOPIC, names) if names else {}).items():
+        if isinstance(settings, BrokerError):
+            raise settings
+        if any(each.name == "cleanup.policy" and "compact" in (each.value or "") for each in settings):
+            found.add(name)
+    return found
 
 
 async def sync(cluster: Cluster, name: str, *, inspects: bool = False) -> SyncMirrorLinkResponse:

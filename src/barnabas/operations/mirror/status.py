@@ -54,6 +54,8 @@ class PartitionStatus:
     stop: Stop | None
     end_offset: int | None
     last_source_epoch: int | None
+    start_offset: int | None = None
+    source_start_offset: int | None = None
     source_end_offset: int | None = None
     copied_offset: int | None = None
     lag_records: int | None = None
@@ -105,6 +107,15 @@ class TopicStatus:
         return max((each.lag_seconds for each in self.partitions if each.lag_seconds is not None), default=None)
 
 
+@dataclass(frozen=True, slots=True)
+class Reader:
+    """A group of the source that reads these topics. With a `problem` it stands for groups that cannot be seen."""
+
+    group: str
+    topics: Sequence[str]
+    problem: str = ""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LinkStatus:
     """A link without its credentials. `problems` are those of following topics, settings, groups and ACLs."""
@@ -126,6 +137,8 @@ class LinkStatus:
     seconds_since_sync: float | None
     problems: Sequence[str]
     topics: Sequence[TopicStatus]
+    left_behind: Sequence[Reader] | None = None
+    """The readers that the link does not copy. None if no broker has looked."""
 
     @property
     def copies(self) -> list[TopicStatus]:
@@ -274,6 +287,9 @@ def _link(link: DescribeMirrorLinksResponse.Link, answers: Mapping[int, Describe
         seconds_since_sync=None if followed is None else _seconds(followed.ms_since_sync),
         problems=["the broker that follows the source does not answer"] if followed is None else followed.problems,
         topics=topics,
+        left_behind=[Reader(each.group_id, each.topics, each.problem) for each in followed.left_behind]
+        if followed is not None and followed.knows_readers
+        else None,
     )
 
 
@@ -287,6 +303,8 @@ def _partition(
         stop=Stop(state.stop_reason, state.stop_offset, state.stop_detail) if state.stop_reason else None,
         end_offset=_known(state.end_offset),
         last_source_epoch=_known(state.last_source_epoch),
+        start_offset=_known(led.start_offset),
+        source_start_offset=_known(led.source_start_offset),
         source_end_offset=_known(led.source_end_offset),
         copied_offset=_known(led.copied_offset),
         lag_records=_known(led.lag_records),

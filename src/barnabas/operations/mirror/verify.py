@@ -8,20 +8,21 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final, TypeAlias
 
 import trio
 
-from barnabas.client.admin import TOPIC, Admin
+from barnabas.client.admin import Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer import Consumer
-from barnabas.client.errors import BrokerError, TimedOut
+from barnabas.client.errors import TimedOut
 from barnabas.client.offsets import Place
 from barnabas.client.positions import ConsumerRecord
 from barnabas.operations.errors import OperationError
-from barnabas.operations.mirror.requests import reach_source
-from barnabas.operations.mirror.status import LinkStatus
+from barnabas.operations.mirror.completeness import gaps, is_known
+from barnabas.operations.mirror.requests import compacted_among, reach_source
+from barnabas.operations.mirror.status import LinkStatus, link_status, wait_for
 
 Record: TypeAlias = ConsumerRecord[bytes | None, bytes | None]
 _FIELDS: Final = ("key", "value", "headers", "timestamp")
@@ -37,6 +38,18 @@ class Compared:
     end: int
     records: int
     difference: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    """What the records have shown, and the findings of `completeness.py`."""
+
+    compared: Sequence[Compared]
+    gaps: Sequence[str]
+
+    @property
+    def passes(self) -> bool:
+        return not self.gaps and not any(each.difference for each in self.compared)
 
 
 class Comparison:
@@ -81,7 +94,9 @@ class Comparison:
         return None if found is None else found[1]
 
 
-async def verify(admin: Admin, source: Cluster, link: LinkStatus, names: Sequence[str] = ()) -> list[Compared]:
+async def verify(
+    admin: Admin, source: Cluster, link: LinkStatus, names: Sequence[str] = (), *, only_copied_groups: bool = False
+) -> Verdict:
     """Read these topics, or all, on both sides. Records that only lag, or that retention has deleted, do not count."""
     await reach_source(source)
     view = await source.refresh(None)
@@ -90,17 +105,22 @@ async def verify(admin: Admin, source: Cluster, link: LinkStatus, names: Sequenc
     compared: list[Compared] = []
     for topic in link.chosen(names):
         original = view.topics.get(topic.name)
-        settings = (await admin.describe_configs(TOPIC, [topic.name]))[topic.name]
-        if isinstance(settings, BrokerError):
-            raise settings
-        is_compacted = any(each.name == "cleanup.policy" and "compact" in (each.value or "") for each in settings)
+        is_compacted = bool(await compacted_among(admin, [topic.name]))
         for each in topic.partitions:
             place = (topic.name, each.index)
             if original is not None and each.index in original.partitions:
-                compared.append(await _compare(source, admin.cluster, place, each.end_offset, is_compacted))
+                found = await _compare(source, admin.cluster, place, each.end_offset, is_compacted)
+                stop = None if each.stop is None else f"copying has stopped: {each.stop}"
+                compared.append(replace(found, difference=found.difference or stop))
             elif topic.is_read_only or each.end_offset is not None:
                 compared.append(Compared(*place, 0, 0, 0, "the source does not show this partition"))
-    return compared
+        for index in range(len(topic.partitions), 0 if original is None else len(original.partitions)):
+            compared.append(Compared(topic.name, index, 0, 0, 0, "only the source has this partition"))
+    if not link.paused:
+        with trio.move_on_after(admin.cluster.request_timeout):
+            await wait_for(admin.cluster, link.name, is_known)
+    link = await link_status(admin.cluster, link.name)
+    return Verdict(compared, gaps(link, names, only_copied_groups=only_copied_groups))
 
 
 class _Side:
@@ -131,12 +151,13 @@ class _Side:
 
 
 async def _compare(source: Cluster, here: Cluster, place: Place, sealed_at: int | None, is_compacted: bool) -> Compared:
-    """The copy's end is read first. A source that then ends before it has lost records.
+    """The copy's end is read before the source's. A source that then ends before it has lost records.
 
     A writable topic must also have what the source got after the switch: a producer may have stayed behind.
     """
     sides = original, copy = _Side(source), _Side(here)
     async with original.consumer, copy.consumer:
+        deleted = (await original.consumer.offsets({place: "earliest"}))[place]
         end = (await copy.consumer.offsets({place: "latest"}))[place] if sealed_at is None else sealed_at
         source_end = (await original.consumer.offsets({place: "latest"}))[place]
         copy_start = (await copy.consumer.offsets({place: "earliest"}))[place]
@@ -160,4 +181,6 @@ async def _compare(source: Cluster, here: Cluster, place: Place, sealed_at: int 
         difference = f"the source's committed records end at offset {source_end}, and the copy's at {end}"
     if difference is None and sealed_at is None and source_start < copy_start:
         difference = f"the source begins at offset {source_start}, and the copy only at {copy_start}"
+    if difference is None and deleted > end:
+        difference = f"the copy ends at offset {end}, and the source begins only at {deleted}"
     return Compared(*place, min(start, max(end, last)), max(end, last), comparison.same, difference)

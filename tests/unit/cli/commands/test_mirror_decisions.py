@@ -7,7 +7,9 @@ import pytest
 from barnabas.cli.mirror.view import show_link
 from barnabas.client.positions import ConsumerRecord
 from barnabas.operations.doctor.mirrors import check
-from barnabas.operations.mirror.readiness import doubts, obstacles
+from barnabas.operations.mirror.completeness import gaps
+from barnabas.operations.mirror.readiness import obstacles
+from barnabas.operations.mirror.status import Reader
 from barnabas.operations.mirror.verify import Comparison
 from barnabas.protocol.messages.sync_mirror_link import SyncMirrorLinkResponse as Look
 from tests.support.cli.mirror_commands import STOP, link, partition, topic
@@ -84,16 +86,22 @@ def test_the_doctors_findings(seen, checks):
 
 
 @pytest.mark.parametrize(
-    ("patterns", "now", "said"),
+    ("fields", "readers", "said", "can_be_accepted"),
     [
-        ([".*"], look(), None),
-        ([".*"], Look(), "may not DESCRIBE"),
-        ([], Look(), "the link has no --groups"),
+        ({}, [Reader("g", ["other"])], None, True),
+        ({"source_start_offset": 3}, [], None, True),
+        ({"start_offset": 3}, [], "the source begins at offset 0, and the copy only at 3", False),
+        ({"source_start_offset": None}, [], "where t-0 begins at the source is unknown", False),
+        ({"stop": STOP}, [], "t-0 has stopped", False),
+        ({}, None, "the source's groups are unknown", True),
+        ({}, [Reader("g", ["t"])], "group g reads t at the source, and is not copied", True),
+        ({}, [Reader("", [], "it hides some")], "groups may be left behind: it hides some", True),
     ],
 )
-def test_what_a_promotion_warns_of(patterns, now, said):
-    found = doubts(link(group_patterns=patterns), [topic("t", partition())], now)
-    assert [said in each for each in found] == ([True] if said else [])
+def test_what_makes_a_copy_incomplete(fields, readers, said, can_be_accepted):
+    seen = link(topic("t", partition(**fields)), left_behind=readers)
+    assert [said in each for each in gaps(seen)] == ([True] if said else [])
+    assert gaps(seen, only_copied_groups=True) == ([] if can_be_accepted else gaps(seen))
 
 
 def test_the_lag_behind_a_silent_source_is_only_the_least(capsys):

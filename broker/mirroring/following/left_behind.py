@@ -1,0 +1,49 @@
+"""Finds the source's groups that read a link's topics and are not copied, and whether the source hides any."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from barnabas.broker.mirroring.following.positions import Positions
+from barnabas.client.admin.groups import list_groups
+from barnabas.client.admin.one_by_one import for_each
+from barnabas.client.cluster import Cluster
+from barnabas.client.errors import ClientError, check
+from barnabas.client.offsets import Place
+from barnabas.protocol.acls import AclOperation
+from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
+from barnabas.protocol.messages.describe_mirror_links import DescribeMirrorLinksResponse
+from barnabas.server.mirror_selection import Selection
+
+Reader = DescribeMirrorLinksResponse.Reader
+
+
+async def left_behind(source: Cluster, selection: Selection, places: Collection[Place]) -> list[Reader]:
+    """An entry with a `problem` stands for groups that cannot be seen."""
+    try:
+        others = {each.group: each for each in await list_groups(source) if not selection.has_group(each.group)}
+    except ClientError as error:
+        return [Reader(problem=f"the source does not list its groups ({error})")]
+    outcomes = await for_each(others, lambda name: Positions(source, others[name]).read(places))
+    found = [
+        Reader(group_id=name, topics=sorted({topic for topic, _ in offsets}))
+        for name, offsets in sorted(outcomes.items())
+        if offsets and not isinstance(offsets, ClientError)
+    ]
+    if errors := [each for each in outcomes.values() if isinstance(each, ClientError)]:
+        found.append(Reader(problem=f"the source does not show the offsets of {len(errors)} of them ({errors[0]})"))
+    if problem := await _why_hidden(source):
+        found.append(Reader(problem=problem))
+    return found
+
+
+async def _why_hidden(source: Cluster) -> str | None:
+    request = DescribeClusterRequest(include_cluster_authorized_operations=True)
+    try:
+        response = await source.ask(request, DescribeClusterResponse)
+        check(response.error_code, "the cluster", response.error_message)
+    except ClientError as error:
+        return f"the source does not say whether it lists all groups ({error})"
+    if response.cluster_authorized_operations & (1 << AclOperation.DESCRIBE):
+        return None
+    return "the source lists all groups only if the link's user may DESCRIBE the cluster"

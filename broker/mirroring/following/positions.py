@@ -1,0 +1,57 @@
+"""Reads and sets how far a group of any kind is: its committed offsets, or a share group's start offsets."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Final
+
+from barnabas.client.admin.share_groups import alter_share_group_offsets, share_group_offsets
+from barnabas.client.admin_types import GroupListing
+from barnabas.client.cluster import Cluster
+from barnabas.client.coordinator import Coordinator, CoordinatorKind
+from barnabas.client.errors import BrokerError, ClientError
+from barnabas.client.groups.committed import CommitFailed, commit, fetch_committed
+from barnabas.client.offsets import Place
+from barnabas.client.positions import OffsetAndMetadata
+from barnabas.protocol.errors import ErrorCode
+from barnabas.replicated.share_state.values import NO_START_OFFSET
+
+Offsets = dict[Place, OffsetAndMetadata]
+
+
+class Positions:
+    """One group in one cluster. The methods raise ClientError."""
+
+    def __init__(self, cluster: Cluster, group: GroupListing) -> None:
+        self.is_share: Final = group.type.lower() == "share"
+        self._cluster: Final = cluster
+        self._name: Final = group.group
+        self._coordinator: Final = Coordinator(cluster, CoordinatorKind.GROUP, group.group, shares_connection=True)
+
+    async def read(self, places: Collection[Place], *, require_stable: bool = False) -> Offsets:
+        """Its positions in these partitions. A share group has NO_START_OFFSET where it is yet to begin."""
+        if not self.is_share:
+            found = await fetch_committed(self._coordinator, self._name, None, require_stable=require_stable)
+            return {place: offset for place, offset in found.items() if place in places}
+        starts: Offsets = {}
+        for place, each in (await share_group_offsets(self._cluster, self._name)).items():
+            if place in places:
+                if isinstance(each, BrokerError):
+                    raise each
+                starts[place] = OffsetAndMetadata(NO_START_OFFSET if each.start_offset is None else each.start_offset)
+        return starts
+
+    async def set(self, offsets: Offsets) -> Mapping[Place, ClientError] | None:
+        """Returns the refused partitions, or None if the group has members."""
+        try:
+            if not self.is_share:
+                return await commit(self._coordinator, self._name, offsets)
+            starts = {place: each.offset for place, each in offsets.items()}
+            outcomes = await alter_share_group_offsets(self._cluster, self._name, starts)
+        except CommitFailed:
+            return None
+        except BrokerError as error:
+            if error.code == ErrorCode.NON_EMPTY_GROUP:
+                return None
+            raise
+        return {place: error for place, error in outcomes.items() if error is not None}
