@@ -110,7 +110,17 @@ def _promote(state: ControllerState, link: MirrorLinkRecord, topic: Topic) -> It
 def _fail_over(state: ControllerState, link: MirrorLinkRecord, topic: Topic) -> Iterator[MetadataRecord]:
     mirrored = _mirrored(state, link, topic)
     if mirrored.state in (MirrorState.COPYING, MirrorState.PROMOTING):
+        if state.image.features.has_release(Release.FOURTH):
+            yield from _cuts_of_refilled(state, topic)
         yield replace(mirrored, state=MirrorState.FAILING_OVER)
+
+
+def _cuts_of_refilled(state: ControllerState, topic: Topic) -> Iterator[MetadataRecord]:
+    """A copy that was emptied to be filled again may not be back where its groups are."""
+    for each in topic:
+        if state.image.mirrors.partition(*each.key).cut_offset >= 0:
+            cuts = with_cut(each.cuts, each.leader_epoch + 1)
+            yield PartitionChangeRecord(topic_id=topic.id, partition_id=each.index, leader=each.leader, cuts=cuts)
 
 
 def _recover(state: ControllerState, link: MirrorLinkRecord, topic: Topic, asked: _Asked) -> Iterator[MetadataRecord]:

@@ -12,6 +12,7 @@ from barnabas.protocol.acls import Acl
 from barnabas.protocol.mirror_actions import TopicAction
 from tests.simulation.mirror.sites import LINK, PATIENCE, until_copied
 from tests.simulation.mirror.test_copies import PLACE, in_two_clusters, linked, restart, stop_of, trim, write
+from tests.simulation.scripted.script import until
 
 _QUEUES = {
     "share.coordinator.state.topic.replication.factor": 1,
@@ -167,3 +168,14 @@ async def test_a_copy_without_the_oldest_records_is_not_promoted(old, new):
     await reverse(old, new)
     with pytest.raises(ending.NotReady, match="begins at offset 0, and the copy only at 1"):
         await promote(old)
+
+
+@in_two_clusters(settings=_QUEUES)
+async def test_a_failover_before_an_emptied_copy_is_filled_again_moves_groups_back(old, new):
+    await linked(old, new, b"a", b"b", b"c", cleanup_policy="compact")
+    await place_groups(old, 2)
+    await old.link_to(new, paused=1)
+    await old.order(TopicAction.ADOPT, {"t": {0: 2}})
+    await until(lambda: (led := old.leader(*PLACE)) and not led.log.log_end_offset, PATIENCE, "it is not emptied")
+    await old.make_writable(TopicAction.FAIL_OVER, ["t"])
+    assert await positions(old) == (0, 0)
