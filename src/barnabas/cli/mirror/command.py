@@ -279,7 +279,7 @@ def recover(
     plans = with_admin(access, look)
     effects = [effect for plan in plans for effect in plan.effects]
     if not dry_run:
-        if any(plan.deletes_records for plan in plans):
+        if not discard and any(plan.deletes_records for plan in plans):
             _agree(access, effects, discard)
         operate(access, lambda admin, report: cuts.recover(admin, link, plans, report))
     view.show_result({"name": link, "effects": effects}, effects, as_json=as_json)
