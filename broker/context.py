@@ -244,7 +244,7 @@ class BrokerContext:
             cordoned=lambda: [each.directory_id for each in logs.online if each.cordoned],
             load=LoadReports(self.replicas, lambda: logs.online, trio.current_time).part,
         )
-        heartbeats.report(self.replicas.first_records, self.replicas.rooms)
+        heartbeats.report(self.replicas.first_records, self.replicas.used_buckets, self.replicas.rooms)
         return heartbeats
 
     def _make_relay(self) -> MetadataRelay:

@@ -7,7 +7,7 @@ broker may lead 10,000 partitions, so it sends them in parts, one with each hear
     heartbeat          partitions 0-999     partitions 1000-1420, complete
 
 A heartbeat also names the blank partitions that have got their first record (`broker/partitions/first_records.py`), and
-says how much room each log directory has for more replicas.
+says how much room each log directory has for more replicas, and in which bucket a partition has its records.
 
 These are tagged fields with numbers far above those that Apache Kafka gives out. A node that does not know them skips
 them: an older broker sends no load, and an older controller never asks for it.
@@ -45,12 +45,14 @@ class Heartbeat(BrokerHeartbeatRequest, kw_only=True):
     load: Heartbeat.LoadPart | None = None
     written: list[Heartbeat.Written] | None = None
     rooms: list[Heartbeat.Room] = msgspec.field(default_factory=list)
+    buckets: list[Heartbeat.Bucket] = msgspec.field(default_factory=list)
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         *BrokerHeartbeatRequest.FIELDS,
         ("load", "LoadPart", _ALL, _ALL, _ALL, _FIRST_TAG, None, True, True),
         ("written", "[]Written", _ALL, _ALL, _ALL, _FIRST_TAG + 1, None, True, True),
         ("rooms", "[]Room", _ALL, None, _ALL, _FIRST_TAG + 2, (), True, True),
+        ("buckets", "[]Bucket", _ALL, None, _ALL, _FIRST_TAG + 3, (), True, True),
     )
     ANSWER: ClassVar[type[ResponseMessage] | None] = HeartbeatAnswer
 
@@ -116,4 +118,17 @@ class Heartbeat(BrokerHeartbeatRequest, kw_only=True):
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_id", "uuid", _ALL, None, None, -1, ZERO_UUID, False, True),
             ("partition_index", "int32", _ALL, None, None, -1, 0, False, True),
+        )
+
+    class Bucket(Struct, kw_only=True):
+        """A partition whose bucket is not the one that the metadata names."""
+
+        topic_id: bytes = ZERO_UUID
+        partition_index: int = 0
+        url: str = ""
+
+        FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
+            ("topic_id", "uuid", _ALL, None, None, -1, ZERO_UUID, False, True),
+            ("partition_index", "int32", _ALL, None, None, -1, 0, False, True),
+            ("url", "string", _ALL, None, None, -1, "", False, True),
         )

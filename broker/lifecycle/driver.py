@@ -26,6 +26,7 @@ from barnabas.server.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.first_records import FirstRecords
+    from barnabas.broker.partitions.used_buckets import UsedBuckets
     from barnabas.metadata.cluster import BrokerRegistration
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
@@ -103,6 +104,7 @@ class LifecycleDriver:
         self._load = load
         self._rooms: Callable[[], dict[bytes, int]] = dict
         self._written: Callable[[], Sequence[PartitionKey]] = tuple
+        self._buckets: Callable[[], Sequence[tuple[PartitionKey, str]]] = tuple
         self._load_from = NOTHING_WANTED
         """The part of that report that the controller wants next."""
         self._request_timeout = request_timeout
@@ -158,11 +160,12 @@ class LifecycleDriver:
         self.core.stay_fenced(stays, trio.current_time())
         self._wake()
 
-    def report(self, first_records: FirstRecords, rooms: Callable[[], dict[bytes, int]]) -> None:
-        """From now on, report the first records of blank partitions at once, and the room in each log directory."""
+    def report(self, first_records: FirstRecords, buckets: UsedBuckets, rooms: Callable[[], dict[bytes, int]]) -> None:
+        """From now on, report first records and new buckets at once, and the room in each log directory."""
         self._rooms = rooms
         self._written = first_records.written
-        first_records.on_written = self._beat_soon
+        self._buckets = buckets.news
+        first_records.on_written = buckets.on_news = self._beat_soon
 
     def _beat_soon(self) -> None:
         self.core.beat_soon(trio.current_time())
@@ -305,6 +308,10 @@ class LifecycleDriver:
             cordoned_log_dirs=list(self._cordoned()) if knows_cordoned else None,
             load=None if self._load_from == NOTHING_WANTED else self._load(self._load_from),
             written=[Heartbeat.Written(topic_id=topic, partition_index=index) for topic, index in self._written()],
+            buckets=[
+                Heartbeat.Bucket(topic_id=topic, partition_index=index, url=url)
+                for (topic, index), url in self._buckets()
+            ],
             rooms=[Heartbeat.Room(directory_id=directory, size=size) for directory, size in self._rooms().items()],
         )
 

@@ -74,6 +74,8 @@ class LogStarts:
             then()
             return
         try:
+            if log.may_be_tiered:
+                log.ordered_start.move_to(max(offset, log.ordered_start.offset))
             if offset == log.log_end_offset:
                 log.roll(self._wall_clock_ms())  # otherwise the last segment would still use its disk space
         except StorageError as error:
@@ -94,7 +96,17 @@ class LogStarts:
             self._logs.decide_start(partition.log, offset)
         checkpoint = self._logs.prepare_start_checkpoint(partition.log for partition in moves)
         failures: list[StorageError] = []
+        orders = [partition.log.ordered_start for partition in moves if partition.log.ordered_start.offset]
         self._writing = True
+
+        def write() -> None:
+            try:
+                for order in orders:
+                    order.sync()
+            except StorageError as error:
+                failures.append(error)
+            else:
+                failures.extend(checkpoint.run())
 
         def done() -> None:
             self._writing = False
@@ -102,7 +114,7 @@ class LogStarts:
                 self._failed(failure)
             self._written(moves, is_short=bool(failures))
 
-        self._background.in_thread(lambda: failures.extend(checkpoint.run()), done, self._failed)
+        self._background.in_thread(write, done, self._failed)
 
     def _written(self, moves: dict[Partition, int], *, is_short: bool) -> None:
         for partition, offset in moves.items():

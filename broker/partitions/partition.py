@@ -114,7 +114,7 @@ class Partition:
         (`broker/restore/leader_claims.py`).
         """
         self.awaits_bucket = False
-        """Whether it leads with an empty log, and serves nothing until it knows if the bucket has records."""
+        """Whether it leads with a log that may be short, and serves nothing until it has asked the bucket."""
         self.mirror: MirrorPartitionRecord | None = None
         """Its state as a copy, while only a mirror link may write to it."""
         self.error = ErrorCode.NONE
@@ -524,11 +524,16 @@ class Partition:
     ) -> None:
         """Delete the log and go on at `offset`. The bucket has the records before it, which are all committed.
 
-        See `PartitionLog.start_after_remote`. A leader may do this only while its log is empty.
+        See `PartitionLog.start_after_remote`. A leader may do this only while it `awaits_bucket`.
         """
         log = self.log
         log.start_after_remote(offset, now_ms, log_start_offset=log_start_offset, epochs=epochs, producers=producers)
         self._go_on_at(offset)
+
+    def append_from_remote(self, batch: RecordBatch, now_ms: int) -> None:
+        """Take the next batch back from the bucket, after `start_after_remote`."""
+        self.log.append_copied(batch.view, [batch], now_ms)
+        self._go_on_at(self.log.log_end_offset)
 
     def _go_on_at(self, offset: int) -> None:
         log = self.log

@@ -91,6 +91,7 @@ class ReplicaChanges:
         manager.certain_ends.heed(state)
         self._count_isr_change(partition, state)
         try:
+            manager.before_leading(partition)
             self._maybe_cut_mirror(partition, state)
             new_epoch = partition.become(state, manager.clock())
         except StorageError as error:
@@ -249,6 +250,7 @@ class ReplicaChanges:
         partition = manager.by_id.get(state.topic_id, {}).get(state.index)
         if partition is not None and not partition.error:
             manager.first_records.heed(partition, is_blank=state.blank)
+            manager.used_buckets.heed(partition, state.bucket)
             held = manager.logs.directory_of(partition.log).directory_id
             if state.directory(self._broker_id) != held:
                 manager.directory_assignments.assign(state.key, held)

@@ -34,6 +34,7 @@ from barnabas.broker.partitions.isr import IsrChange
 from barnabas.broker.partitions.partition import Partition
 from barnabas.broker.partitions.purgatory import TimedPurgatory, Waiting
 from barnabas.broker.partitions.statistics import ReplicaStatistics
+from barnabas.broker.partitions.used_buckets import UsedBuckets
 from barnabas.broker.restore.agreed_offsets import CertainEnds
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.server.logging import get_logger
@@ -159,6 +160,9 @@ class ReplicaManager:
         (`restored_metadata.py`).
         """
         self.certain_ends: Final = CertainEnds(config.broker_id)
+        self.before_leading: Callable[[Partition], object] = lambda _: None
+        """Lets tiered storage hold a leader back before anything else learns of it."""
+        self.used_buckets: Final = UsedBuckets()
         self.first_records: Final = FirstRecords(self.call_later)
         self._directory_failed = directory_failed
         self._produces = TimedPurgatory(timers, clock)

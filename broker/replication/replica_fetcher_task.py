@@ -499,7 +499,7 @@ class LeaderFetcher:
             await trio.lowlevel.checkpoint_if_cancelled()
             if tail is None or partition.log.log_end_offset != before:
                 return True
-            start, state = max(tail[0], partition.log.log_start_offset), tail[1]
+            start, state = max(tail[0], partition.log.certain_start), tail[1]
             end, now_ms = state.end_offset, self._manager.wall_clock_ms()
             partition.start_after_remote(
                 end, now_ms, log_start_offset=start, epochs=state.epochs, producers=state.snapshot

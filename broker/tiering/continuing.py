@@ -1,67 +1,187 @@
-"""Lets a replica go on where the bucket's records end, without copying them."""
+"""The one way in which a leader goes on when its log may have lost its start or its end.
+
+The cause does not matter: a lost or old disk, an unclean election, or the cut that reverses or recovers a mirror.
+
+1. A log whose start nobody has ordered gets the bucket's start back.
+2. A log that is behind the bucket goes on at the bucket's end, or at the cut.
+3. The leader claims the head, so that no earlier leader adds to it. The head sets aside what follows a cut.
+4. Transactions that have lost their markers get them again. A mirror gets its source's instead.
+
+Each step follows from the log and the head alone, so the next leader finishes what a crash has interrupted.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from barnabas.protocol.records.batch import BATCH_OVERHEAD, LOG_OVERHEAD, RecordBatch
+from barnabas.broker.tiering.local_retention import is_trusted, replica_of, settle_start, synced
+from barnabas.broker.tiering.resources import Superseded
+from barnabas.metadata.records import LeaderRecoveryState
+from barnabas.server.logging import get_logger
+from barnabas.server.remote_batches import producers_before, read_batches
 from barnabas.storage.producers.state import ProducerStates
+from barnabas.storage.remote import decisions
+from barnabas.storage.remote.cut_transactions import lost_markers, open_before
 from barnabas.storage.remote.documents import DamagedObject
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.tiering.remote_log import RemoteLog
-    from barnabas.storage.remote.head import History
-    from barnabas.storage.remote.index import SegmentIndex
+    from barnabas.broker.tiering.resources import Resources
+    from barnabas.metadata.image import MetadataImage
+    from barnabas.protocol.records.batch import RecordBatch
+    from barnabas.storage.remote.head import Head, History
+    from barnabas.storage.remote.segments import RemoteSegment
 
-_BLOCKS_AT_ONCE: Final = 16
-_LENGTH: Final = slice(8, LOG_OVERHEAD)
+logger = get_logger("barnabas.broker.tiering")
 
 
-def go_on_from(partition: Partition, history: History, producers: bytes, now_ms: int) -> None:
-    """Make the replica an empty log at the history's end, with its start and epochs, durably. Raises StorageError."""
-    start = min(max(history.start, partition.log.log_start_offset), history.end)
-    partition.start_after_remote(
-        history.end, now_ms, log_start_offset=start, epochs=history.epochs, producers=producers
+def must_await_bucket(partition: Partition, image: MetadataImage, *, has_just_led: bool) -> bool:
+    """Whether a new leader may serve nothing before these steps. Others go on while the bucket is down."""
+    log, state = partition.log, image.topics.partition(*partition.key)
+    if state is None or state.blank or not state.leader_epoch or not log.config.remote_storage_enable:
+        return False
+    mirror, end = image.mirrors.partition(*partition.key), log.log_end_offset
+    is_at_cut = mirror.cut_offset >= 0 and replica_of(partition).last_epoch < mirror.cut_epoch
+    if is_at_cut and (end < mirror.cut_offset or end == log.log_start_offset or open_before(log.producers, end)):
+        return True
+    if has_just_led:
+        return False
+    return (
+        state.leader_recovery_state == LeaderRecoveryState.RECOVERING
+        or (len(state.isr) == 1 and end in (0, log.doubtful_end))
+        or (log.certain_start < log.log_start_offset and bool(state.bucket or log.local_starts))
+        or (log.has_remote_part and bool(open_before(log.producers, log.local_start_offset)))
     )
 
 
-async def producers_at(remote: RemoteLog, history: History, offset: int) -> bytes:
-    """The producer snapshot at `offset`, where a batch of the history ends. Nothing if the history starts there.
+def go_on_from(partition: Partition, history: History, producers: ProducerStates, now_ms: int) -> None:
+    """Make the replica an empty log at the producers' end, with the history before it. Raises StorageError."""
+    end = producers.end_offset
+    start = min(max(history.start, partition.log.certain_start), end)
+    partition.start_after_remote(
+        end, now_ms, log_start_offset=start, epochs=history.epochs, producers=producers.to_snapshot()
+    )
 
-    At the end of a segment's object this costs one request. Elsewhere the segment's batches up to there are read.
-    """
-    if offset <= history.restored_end:
-        return b""
-    segment = await remote.with_pages(partial(history.segment_at, offset - 1))
-    if segment is None:
-        return b""
+
+async def producers_at(remote: RemoteLog, history: History, offset: int) -> ProducerStates:
+    """The producers after the history's last whole batch before `offset`. None are known where it starts."""
+    if offset <= max(history.restored_end, history.start):
+        return ProducerStates(offset)
+    segment = await _segment_at(remote, history, offset - 1)
     index = await remote.read_index(segment)
-    if index.end_offset == offset:
-        return index.producers_at_end
-    return await _replayed(remote, remote.name_of(segment.log_key), index, offset)
+    return await producers_before(remote.bucket, remote.name_of(segment.log_key), index, offset)
 
 
-async def _replayed(remote: RemoteLog, name: str, index: SegmentIndex, offset: int) -> bytes:
-    base, snapshot = index.base_offset, index.producers_at_base
-    states = ProducerStates.from_snapshot(snapshot, base) if snapshot else ProducerStates(base)
-    rest, step = b"", _BLOCKS_AT_ONCE * index.block_size
-    for position in range(0, index.position_after(offset), step):
-        size = min(step, index.log_size - position)
-        data = await remote.bucket.get_range(name, position, size)
-        if len(data) != size:
-            raise DamagedObject(name, f"it ends at byte {position + len(data)}, and not at {index.log_size}")
-        index.check_blocks(position, data, name)
-        rest = _replay(states, memoryview(rest + data), offset)
-    return states.to_snapshot()
+async def _segment_at(remote: RemoteLog, history: History, offset: int) -> RemoteSegment:
+    segment = await remote.with_pages(partial(history.segment_at, offset))
+    if segment is None:
+        raise DamagedObject(remote.folder, f"no segment has offset {offset}")
+    return segment
 
 
-def _replay(states: ProducerStates, data: memoryview, end_offset: int) -> bytes:
-    """Returns the beginning of the batch that is not complete yet."""
-    while len(data) >= BATCH_OVERHEAD and (size := int.from_bytes(data[_LENGTH], "big") + LOG_OVERHEAD) <= len(data):
-        batch = RecordBatch(data, 0)
-        if batch.base_offset < end_offset:
-            states.replay(batch)
-        data = data[size:]
-    return bytes(data)
+class Continuation:
+    """See the module. `check` raises if the leadership has ended."""
+
+    def __init__(self, resources: Resources, remote: RemoteLog, check: Callable[[], None]) -> None:
+        self._resources: Final = resources
+        self._remote: Final = remote
+        self._partition: Final = remote.partition
+        self._check: Final = check
+
+    async def run(self, head: Head) -> Head:
+        """Take the steps that are needed, and return the head after them."""
+        partition, log = self._partition, self._partition.log
+        settle_start(partition, head)
+        if not head.sequence:
+            return head
+        mirror = self._resources.context.image().mirrors.partition(*partition.key)
+        is_cut = mirror.cut_offset >= 0 and head.leader_epoch < mirror.cut_epoch <= partition.leader_epoch
+        end = min(head.log.end, mirror.cut_offset) if is_cut else head.log.end
+        is_at_cut = is_cut and replica_of(partition).last_epoch < mirror.cut_epoch
+        is_behind = decisions.is_behind(head, replica_of(partition), end)
+        reopens = is_at_cut and log.log_end_offset == end > head.log.start and self._has_remote_transaction()
+        if is_behind or reopens:
+            partition.awaits_bucket = True
+            await self._go_on_at(head.log, end, is_cut=is_cut)
+        if not (is_behind or is_trusted(head, partition.leader_epoch)):
+            return head
+        covered = decisions.covered_end(head, replica_of(partition))
+        if is_at_cut:
+            first_open = log.producers.unstable.first_open
+            kept = covered if first_open is None else min(covered, max(first_open, log.local_start_offset))
+            head = await self._claim(head, await self._remote.with_pages(partial(decisions.set_aside_from, head, kept)))
+        elif covered < head.log.end:
+            return head
+        elif partition.awaits_bucket:
+            head = await self._claim(head, head)
+        if partition.mirror is None and not is_cut:
+            await self._end_transactions(head.log)
+        return head
+
+    def _check_waiting(self) -> None:
+        """If tiering is turned off meanwhile, the leader serves at once."""
+        self._check()
+        if not self._partition.awaits_bucket:
+            raise Superseded
+
+    def _has_remote_transaction(self) -> bool:
+        log = self._partition.log
+        return log.has_remote_part and bool(open_before(log.producers, log.local_start_offset))
+
+    async def _claim(self, head: Head, changed: Head) -> Head:
+        self._check()
+        new = decisions.successor(head, changed, self._partition.leader_epoch)
+        await self._remote.swap(head, new)
+        self._check()
+        return new
+
+    async def _go_on_at(self, history: History, end: int, *, is_cut: bool) -> None:
+        """A mirror's source may end a transaction otherwise than the indexes say. So its records return to the disk,
+        and are uploaded again when it has ended.
+        """
+        partition, before = self._partition, self._partition.log.log_end_offset
+        producers = await producers_at(self._remote, history, end)
+        end, first_open = producers.end_offset, producers.unstable.first_open
+        if is_cut and first_open is not None:
+            first = max(first_open, history.start, partition.log.log_start_offset)
+            producers = await producers_at(self._remote, history, first)
+        self._check_waiting()
+        go_on_from(partition, history, producers, self._resources.now_ms())
+        await self._download(history, producers.end_offset, end)
+        logger.warning(
+            "a log goes on from the bucket", topic=partition.topic, partition=partition.index, before=before, end=end
+        )
+
+    async def _download(self, history: History, offset: int, end: int) -> None:
+        remote = self._remote
+
+        def append(batch: RecordBatch) -> None:
+            self._check_waiting()
+            self._partition.append_from_remote(batch, self._resources.now_ms())
+
+        while (offset := max(offset, history.start)) < end:
+            segment = await _segment_at(remote, history, offset)
+            index, offsets = await remote.read_index(segment), range(offset, min(segment.end, end))
+            await read_batches(remote.bucket, remote.name_of(segment.log_key), index, offsets, append)
+            await synced(self._resources, self._partition)
+            self._check()
+            offset = segment.end
+
+    async def _end_transactions(self, history: History) -> None:
+        partition, replicas = self._partition, self._resources.replicas
+        if not partition.awaits_bucket or history.start == history.end:
+            return
+        if not open_before(partition.log.producers, history.end):
+            return
+        last = await self._remote.read_index(await _segment_at(self._remote, history, history.end - 1))
+        self._check_waiting()
+        assert partition.leader is not None
+        now_ms = self._resources.now_ms()
+        markers = lost_markers(open_before(partition.log.producers, history.end), last, now_ms)
+        partition.append_checked(partition.leader, markers, replicas.clock(), now_ms)
+        partition.leader.epoch_start_offset = partition.log.log_end_offset  # no follower is in sync without them
+        await synced(self._resources, partition)
+        self._check()

@@ -11,9 +11,10 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from barnabas.broker.tiering.continuing import go_on_from
+from barnabas.broker.tiering.continuing import Continuation
 from barnabas.broker.tiering.later_epochs import Fenced, ask_for_later_epoch
 from barnabas.broker.tiering.local_retention import (
+    LastCopy,
     delete_expired,
     gives_up_remote_records,
     is_trusted,
@@ -24,7 +25,8 @@ from barnabas.broker.tiering.local_retention import (
 )
 from barnabas.broker.tiering.remote_log import REMOTE_ERRORS
 from barnabas.broker.tiering.resources import Resources, Superseded
-from barnabas.broker.tiering.uploads import due_segment, is_settled, outline, segments_after, upload
+from barnabas.broker.tiering.uploads import due_segment, is_settled, outline, segments_after, upload, upload_again
+from barnabas.server.logging import get_logger
 from barnabas.storage.bucket.errors import BucketError
 from barnabas.storage.log.leader_epochs import LeaderEpochs
 from barnabas.storage.remote import decisions
@@ -32,7 +34,7 @@ from barnabas.storage.remote.decisions import MissingRecords
 from barnabas.storage.remote.documents import encode
 from barnabas.storage.remote.head import Head
 from barnabas.storage.remote.lineage import between, joined
-from barnabas.storage.remote.names import index_key, log_key, page_key, unique_name
+from barnabas.storage.remote.names import HEAD, index_key, log_key, page_key, unique_name
 from barnabas.storage.remote.schedule import oldest_retained_timestamp, retained_from
 from barnabas.storage.remote.segments import Page, PageNeeded, Pages, full_page
 
@@ -40,10 +42,22 @@ if TYPE_CHECKING:
     from barnabas.broker.tiering.remote_log import RemoteLog
     from barnabas.storage.segments.segment import Segment
 
+logger = get_logger("barnabas.broker.tiering")
+
 _RANDOM_BYTES: Final = 8
 
 Commit = Callable[[Head], Head]
 """Adds objects that are whole in the bucket to the head that has announced them."""
+
+
+class MissingHead(Exception):
+    """The metadata says that the partition has a head, and this broker's bucket has none."""
+
+    def __init__(self, remote: RemoteLog, known_url: str) -> None:
+        super().__init__(
+            f"the partition has records in {known_url}, but {remote.bucket.url} has no {remote.name_of(HEAD)}: bring"
+            " back the objects or the earlier URL, or give the records up by turning the topic's tiering off"
+        )
 
 
 class Plan(NamedTuple):
@@ -74,7 +88,7 @@ class Leadership:
         """None while it must be read."""
         self._written: tuple[tuple[str, ...], Commit] | None = None
         self._deleted: frozenset[str] = frozenset()
-        self._failed_deletion: BucketError | None = None
+        self._failed_deletion: BucketError | LastCopy | None = None
 
     def has_work(self) -> bool:
         """Whether a step would do anything. This sends no request. Raises StorageError."""
@@ -97,7 +111,7 @@ class Leadership:
     async def work(self) -> None:
         """Take steps until nothing is left to do now.
 
-        Raises Superseded, Fenced, MissingRecords, StorageError and the errors of a `RemoteLog`.
+        Raises Superseded, Fenced, MissingHead, MissingRecords, LastCopy, StorageError and the errors of a `RemoteLog`.
         """
         self.awaited = self._failed_deletion = None
         is_done = False
@@ -132,10 +146,46 @@ class Leadership:
                 head, is_fresh = await self._swap(head, changed), True
             has_deleted = await self._delete_doomed(head)
         if is_fresh:
-            await delete_expired(resources, partition, head)
+            has_deleted |= await self._delete_expired(head)
         if writing is not None:
             self._written = writing.keys, await writing.write()
         return writing is not None or has_deleted
+
+    async def _delete_expired(self, head: Head) -> bool:
+        """Returns whether an object was missing, and is there now. Uploads go on in any case."""
+        self._check()
+        try:
+            await delete_expired(self._resources, self._remote, head)
+        except LastCopy as error:
+            if await upload_again(self._resources, self._remote, error.segment, error.keys):
+                logger.warning("a missing object was uploaded again", name=self._remote.name_of(error.keys[0]))
+                return True
+            self._failed_deletion = error.with_traceback(None)
+        except BucketError as error:
+            self._failed_deletion = error.with_traceback(None)
+        return False
+
+    def report_bucket(self) -> None:
+        """Let the metadata know where the head is."""
+        partition, head, known = self._partition, self._remote.head, self._known_url()
+        url = self._remote.bucket.url if head is not None and head.sequence else known
+        if gives_up_remote_records(partition.log.config):
+            url = ""
+        if url == known:
+            self._resources.replicas.used_buckets.forget(partition)
+        else:
+            self._resources.replicas.used_buckets.report(partition, url)
+
+    def _known_url(self) -> str:
+        state = self._resources.context.image().topics.partition(*self._partition.key)
+        return "" if state is None else state.bucket
+
+    def stop_waiting(self) -> None:
+        """The leader may serve."""
+        if self._partition.awaits_bucket:
+            self._partition.awaits_bucket = False
+            self._resources.replicas.on_leading(self._partition)
+            self._partition.readers.tell_all()
 
     def _check(self) -> None:
         partition = self._partition
@@ -151,20 +201,15 @@ class Leadership:
         if decisions.is_fenced(head, self.epoch):
             await ask_for_later_epoch(self._resources, partition, head.leader_epoch)
             raise Fenced(self._remote.folder, head.leader_epoch, self.epoch)
-        if self._has_lost_its_log(head):
-            head = await self._swap(head, decisions.without_producers(head))
-            self._check()
-            if self._has_lost_its_log(head):
-                go_on_from(partition, head.log, b"", self._resources.now_ms())
-        partition.awaits_bucket = False
+        if partition.log.config.remote_storage_enable:
+            known = self._known_url()
+            if known and not head.sequence and (partition.awaits_bucket or known != self._remote.bucket.url):
+                raise MissingHead(self._remote, known)
+            head = await Continuation(self._resources, self._remote, self._check).run(head)
         self._complete_epochs(head)
+        self.report_bucket()
+        self.stop_waiting()
         return head
-
-    def _has_lost_its_log(self, head: Head) -> bool:
-        log, mirror = self._partition.log, self._partition.mirror
-        if mirror is not None and mirror.cut_epoch > head.leader_epoch:
-            return False  # an operator has given up the head's records
-        return log.config.remote_storage_enable and log.log_start_offset == log.log_end_offset < head.log.end
 
     def _complete_epochs(self, head: Head) -> None:
         """If the epochs' file was damaged, the log knows only those of its local segments."""
@@ -208,6 +253,8 @@ class Leadership:
         new = decisions.successor(head, changed, self.epoch)
         await self._remote.swap(head, new)
         self._head, self._written, self._deleted = new, None, frozenset()
+        self._check()
+        self.report_bucket()
         return new
 
     async def _move_start(self, offset: int) -> bool:

@@ -14,11 +14,26 @@ from barnabas.broker.tiering.resources import Resources, Superseded
 from barnabas.storage.disk.disk import Disk, StorageError
 from barnabas.storage.log.retention import locally_expired_segments
 from barnabas.storage.remote.decisions import Replica, covered_end
+from barnabas.storage.remote.lineage import between, joined
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
+    from barnabas.broker.tiering.remote_log import RemoteLog
     from barnabas.storage.config import LogConfig
     from barnabas.storage.remote.head import Head
+    from barnabas.storage.remote.segments import RemoteSegment
+
+
+class LastCopy(Exception):
+    """The head lists a segment that the bucket does not have whole."""
+
+    def __init__(self, remote: RemoteLog, segment: RemoteSegment, keys: list[str]) -> None:
+        super().__init__(
+            f"{remote.bucket.url}/{remote.name_of(keys[0])} is missing or has a wrong size, so the offsets from"
+            f" {segment.start} on stay on the disk: bring it back, or give the records up with DeleteRecords at offset"
+            f" {segment.end}"
+        )
+        self.segment, self.keys = segment, keys
 
 
 def replica_of(partition: Partition) -> Replica:
@@ -32,6 +47,18 @@ def replica_of(partition: Partition) -> Replica:
 def is_trusted(head: Head, leader_epoch: int) -> bool:
     """False if the controllers were restored since the head was written. Its writer may have reused an epoch."""
     return not is_claimed(leader_epoch, head.leader_epoch)
+
+
+def settle_start(partition: Partition, head: Head) -> None:
+    """Take back the bucket's records before the log's start, unless they were given up. Raises StorageError."""
+    log = partition.log
+    start = max(log.certain_start, head.log.start)
+    if start < min(log.log_start_offset, head.log.end):
+        log.regain_start(start, joined(between(head.log.epochs, start, log.log_start_offset), log.epochs.entries()))
+        if partition.leader is not None:
+            partition.leader.start_offset = start
+    elif head.sequence and log.certain_start < log.log_start_offset:
+        log.ordered_start.move_to(log.log_start_offset)
 
 
 def _expired_count(partition: Partition, now_ms: int) -> int:
@@ -75,8 +102,12 @@ def next_local_start(partition: Partition, head: Head | None, now_ms: int) -> in
     return max((base for base in bases if base <= limit), default=None)
 
 
-async def delete_expired(resources: Resources, partition: Partition, head: Head) -> None:
-    """Delete what this head covers. The replica has just read or written it. Raises Superseded and StorageError."""
+async def delete_expired(resources: Resources, remote: RemoteLog, head: Head) -> None:
+    """Delete what this head covers. The replica has just read or written it.
+
+    Raises Superseded, LastCopy, StorageError and the errors of a `RemoteLog`.
+    """
+    partition = remote.partition
     start = next_local_start(partition, head, resources.now_ms())
     if start is None:
         return
@@ -87,6 +118,8 @@ async def delete_expired(resources: Resources, partition: Partition, head: Head)
         if is_kept or not log.config.remote_storage_enable or log.local_start_offset >= start:
             raise Superseded
 
+    await _check_objects(resources, remote, head, start)
+    check()
     if log.recovery_point < start:  # the flush writes the leader epochs of these segments
         await synced(resources, partition)
         check()
@@ -100,6 +133,19 @@ async def delete_expired(resources: Resources, partition: Partition, head: Head)
         log.local_starts.remove_after(log.segments[0].base_offset)  # otherwise the next start would delete them
         raise
     resources.replicas.removals.add(log.advance_local_start(start))
+
+
+async def _check_objects(resources: Resources, remote: RemoteLog, head: Head, end: int) -> None:
+    offset = max(remote.partition.log.local_start_offset, head.log.start)
+    while offset < end:
+        async with resources.requests:
+            segment = await remote.with_pages(partial(head.log.segment_at, offset))
+            assert segment is not None
+            if keys := await remote.missing_objects(segment):
+                if (await remote.read_head()).log.start != head.log.start:
+                    raise Superseded
+                raise LastCopy(remote, segment, keys)
+        offset = segment.end
 
 
 async def synced(resources: Resources, partition: Partition) -> None:

@@ -164,3 +164,14 @@ class RemoteLog:
         """Read a segment's index object."""
         name = self.name_of(segment.index_key)
         return SegmentIndex.decode((await self.bucket.get(name)).data, name)
+
+    async def missing_objects(self, segment: RemoteSegment) -> list[str]:
+        """The keys of the segment's objects that are not there with their sizes."""
+        sizes = {segment.log_key: segment.log_size, segment.index_key: segment.index_size}
+        return [key for key, size in sizes.items() if size and not await self._has(key, size)]
+
+    async def _has(self, key: str, size: int) -> bool:
+        try:
+            return len(await self.bucket.get_range(self.name_of(key), size - 1, 2)) == 1
+        except Missing:
+            return False

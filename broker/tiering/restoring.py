@@ -18,6 +18,7 @@ from barnabas.metadata.records import ResourceType
 from barnabas.metadata.restored_topics import RESTORE_SOURCE
 from barnabas.server.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.producers.state import ProducerStates
 
 if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
@@ -98,7 +99,7 @@ class Restoring:
             return True
         try:
             if not partition.log.size and partition.log.log_end_offset <= head.log.end:
-                go_on_from(partition, head.log, b"", self._context.replicas.wall_clock_ms())
+                go_on_from(partition, head.log, ProducerStates(head.log.end), self._context.replicas.wall_clock_ms())
         except StorageError as error:
             self._context.replicas.storage_failed(error)
         else:

@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
+from barnabas.broker.tiering.continuing import must_await_bucket
 from barnabas.broker.tiering.later_epochs import Fenced
-from barnabas.broker.tiering.leadership import Leadership
+from barnabas.broker.tiering.leadership import Leadership, MissingHead
 from barnabas.broker.tiering.local_retention import (
+    LastCopy,
     delete_expired,
     gives_up_remote_records,
     move_start,
@@ -20,13 +22,13 @@ from barnabas.broker.tiering.local_retention import (
     next_local_start,
     replica_of,
     roll_if_expired,
+    settle_start,
 )
 from barnabas.broker.tiering.other_replicas import OtherBucket, check_same_bucket
 from barnabas.broker.tiering.remote_log import REMOTE_ERRORS
 from barnabas.broker.tiering.resources import Resources, Superseded
 from barnabas.broker.tiering.statistics import TierStatus
 from barnabas.broker.tiering.uploads import due_segment, outline, segments_after
-from barnabas.metadata.records import LeaderRecoveryState
 from barnabas.storage.bucket.errors import Conflict
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.remote.decisions import MissingRecords, covered_end
@@ -35,18 +37,11 @@ from barnabas.storage.remote.schedule import next_deadline_ms
 from barnabas.storage.segments.index import CorruptIndex
 
 if TYPE_CHECKING:
-    from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.tiering.remote_log import RemoteLog
     from barnabas.server.timers import Timer
 
 _QUIET_RACES: Final = 2
 """Elections cause lost swaps, so the first ones are not worth a warning."""
-
-
-def is_tiered(partition: Partition) -> bool:
-    """Whether the replica may have objects in the bucket."""
-    config = partition.log.config
-    return config.remote_storage_enable or config.remote_log_delete_on_disable or partition.log.has_remote_part
 
 
 class TieredReplica:
@@ -86,35 +81,15 @@ class TieredReplica:
             self._wake()
 
     def _take_role(self) -> None:
-        partition = self._partition
-        must_know = partition.awaits_bucket or self._may_have_lost_its_log()
+        partition, before, was_waiting = self._partition, self._leadership, self._partition.awaits_bucket
         self._stop()
         if partition.leader is not None and not partition.error:
             self._leadership = Leadership(self._resources, self.remote)
             self._active_base = partition.log.active.base_offset
-            partition.awaits_bucket = must_know
-            if must_know:
+            has_just_led = before is not None and before.epoch + 1 == partition.leader_epoch
+            if was_waiting or must_await_bucket(partition, self._resources.context.image(), has_just_led=has_just_led):
+                partition.awaits_bucket = True
                 self._wake()
-
-    def _may_have_lost_its_log(self) -> bool:
-        """An empty leader must not write over the offsets in the bucket, unless others agree that there are none."""
-        partition, log = self._partition, self._partition.log
-        state = self._resources.context.image().topics.partition(*partition.key)
-        if state is None or not log.config.remote_storage_enable or log.log_start_offset < log.log_end_offset:
-            return False
-        is_only_copy = len(state.replicas) == 1 and self._has_had_records()
-        return state.leader_epoch > 0 and not state.blank and len(state.isr) == 1 and not is_only_copy
-
-    def _has_whole_log(self) -> bool:
-        """Whether an empty log's records have only expired. A replica that was out of sync may never have had them."""
-        state = self._resources.context.image().topics.partition(*self._partition.key)
-        is_clean = state is not None and state.leader_recovery_state == LeaderRecoveryState.RECOVERED
-        return is_clean and self._has_had_records()
-
-    def _has_had_records(self) -> bool:
-        """A log whose segment files were removed begins anew at its old start. That end proves nothing."""
-        log = self._partition.log
-        return log.log_end_offset not in (0, log.opened_empty_at)
 
     def _stop(self) -> None:
         if self._working is not None:
@@ -124,6 +99,7 @@ class TieredReplica:
         self._leadership = self._retry = self._error = None
         self._failures, self._is_wanted, self._due = 0, False, []
         self._partition.awaits_bucket = False
+        self._resources.replicas.used_buckets.forget(self._partition)
         self._resources.recovered(self, is_gone=True)
 
     def close(self) -> None:
@@ -133,8 +109,8 @@ class TieredReplica:
 
     def configured(self) -> None:
         """The topic's settings have changed."""
-        if not self._partition.log.config.remote_storage_enable:
-            self._partition.awaits_bucket = False
+        if self._leadership is not None and not self._partition.log.config.remote_storage_enable:
+            self._leadership.stop_waiting()
         self.check(may_roll=False)
 
     def check(self, *, may_roll: bool = True) -> None:
@@ -142,6 +118,8 @@ class TieredReplica:
         partition = self._partition
         if partition.error or partition.leader_epoch < 0 or partition.log.config.barnabas_restore_source:
             return
+        if self._leadership is not None:
+            self._leadership.report_bucket()
         state, now_ms = self._state(), self._resources.now_ms()
         if now_ms < self._idle[1] and state == self._idle[0]:
             return
@@ -222,14 +200,15 @@ class TieredReplica:
                 async with resources.requests:
                     head = await self.remote.read_head()
                 if not partition.error:
-                    await delete_expired(resources, partition, head)
+                    settle_start(partition, head)
+                    await delete_expired(resources, self.remote, head)
                 if not partition.error and next_local_start(partition, None, resources.now_ms()) is not None:
                     await check_same_bucket(resources, self.remote, head)
         except Superseded:
             self._is_wanted |= not partition.error
         except (Conflict, Fenced) as error:
             return str(error), True
-        except (*REMOTE_ERRORS, MissingRecords, OtherBucket, CorruptIndex) as error:
+        except (*REMOTE_ERRORS, LastCopy, MissingHead, MissingRecords, OtherBucket, CorruptIndex) as error:
             return str(error), False
         except StorageError as error:
             resources.replicas.storage_failed(error)
@@ -244,11 +223,11 @@ class TieredReplica:
             return
         self._failures += 1
         reason, is_race = failure
+        if partition.awaits_bucket:
+            reason = f"the leader's log may lack records, so it serves nothing until it can use the bucket: {reason}"
         if not is_race or self._failures > _QUIET_RACES:
             self._error = reason
             resources.failed(self, f"{partition.topic}-{partition.index}", reason)
-        if self._has_whole_log():
-            partition.awaits_bucket = False
         deadline = trio.current_time() + resources.pause_after(self._failures)
         self._retry = resources.context.timers.call_at(deadline, self._try_again)
 

@@ -10,7 +10,7 @@ from barnabas.broker.tiering.deleted_topics import DeletedTopics
 from barnabas.broker.tiering.remote_log import PageCache, RemoteLog
 from barnabas.broker.tiering.resources import Resources
 from barnabas.broker.tiering.statistics import TierStatus
-from barnabas.broker.tiering.tiered_replica import TieredReplica, is_tiered
+from barnabas.broker.tiering.tiered_replica import TieredReplica
 from barnabas.metadata.records import ResourceType
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
 from barnabas.storage.remote.names import partition_folder
@@ -43,6 +43,7 @@ class Tiering:
         self._is_serving = False
         deleted = DeletedTopics(self._resources, bucket, self._interval)
         context.metadata_loader.on_deleted = deleted.add
+        context.replicas.before_leading = self._replica
         context.on_delta(self._apply)
         context.while_serving(deleted.run)
         context.while_serving(self._check_regularly)
@@ -65,7 +66,7 @@ class Tiering:
         if partition.error:
             return None
         found = self._replicas.get(partition)
-        if found is None and is_tiered(partition) and partition.topic not in INTERNAL_TOPICS:
+        if found is None and partition.log.may_be_tiered and partition.topic not in INTERNAL_TOPICS:
             found = self._replicas[partition] = TieredReplica(self._resources, self._new_remote_log(partition))
         return found
 

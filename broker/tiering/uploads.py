@@ -87,10 +87,7 @@ async def upload(
         if segment not in log.segments:
             raise Superseded
         file, part = segment.file(), outline(segment, start, end)
-        epochs = between(log.epochs.entries(), segment.base_offset, end)
-        aborted = aborted_in(log, segment, end)
-        read = partial(_read_index, file, log.snapshots, segment.base_offset, end, segment.size)
-        index = replace(await resources.on_disk(partition, read), aborted=aborted, epochs=epochs)
+        index = await _index(resources, partition, segment, end)
         data = index.encode()
         try:
             await remote.bucket.put_file(remote.name_of(log_key(name)), file, index.log_size)
@@ -100,7 +97,37 @@ async def upload(
         await remote.bucket.put(remote.name_of(index_key(name)), data)
     check_unchanged(partition, generation)  # after a truncation the object may have a mixture of two logs
     latest = index.max_timestamp if index.max_timestamp >= 0 else part.max_timestamp
-    return RemoteSegment(name, start, end, part.bytes, latest, index.log_size, len(data)), epochs
+    return RemoteSegment(name, start, end, part.bytes, latest, index.log_size, len(data)), index.epochs
+
+
+async def upload_again(resources: Resources, remote: RemoteLog, listed: RemoteSegment, keys: list[str]) -> bool:
+    """Write these objects of a listed segment again. Returns False unless the log has the very same segment."""
+    partition, log = remote.partition, remote.partition.log
+    generation = log.generation
+    async with resources.upload_turn(listed.log_size):
+        check_unchanged(partition, generation)
+        segment, end = next(iter(segments_after(log, listed.end - 1)), (None, 0))
+        if segment is None or listed.is_cut or (end, segment.size) != (listed.end, listed.log_size):
+            return False
+        file, data = segment.file(), (await _index(resources, partition, segment, end)).encode()
+        if listed.index_key in keys:
+            if len(data) != listed.index_size:
+                return False
+            await remote.bucket.put(remote.name_of(listed.index_key), data)
+        if listed.log_key in keys:
+            try:
+                await remote.bucket.put_file(remote.name_of(listed.log_key), file, listed.log_size)
+            except StorageError:
+                check_unchanged(partition, generation)
+                raise
+    return not await remote.missing_objects(listed)
+
+
+async def _index(resources: Resources, partition: Partition, segment: Segment, end: int) -> SegmentIndex:
+    log = partition.log
+    epochs, aborted = between(log.epochs.entries(), segment.base_offset, end), aborted_in(log, segment, end)
+    read = partial(_read_index, segment.file(), log.snapshots, segment.base_offset, end, segment.size)
+    return replace(await resources.on_disk(partition, read), aborted=aborted, epochs=epochs)
 
 
 def _read_index(file: File, snapshots: ProducerSnapshots, base: int, end: int, size: int) -> SegmentIndex:

@@ -18,7 +18,7 @@ from barnabas.controller.brokers.registration import begin_shutdown, fence, unfe
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.cluster import BrokerRegistration
-from barnabas.metadata.records import BrokerRegistrationChangeRecord, MetadataRecord
+from barnabas.metadata.records import BrokerRegistrationChangeRecord, MetadataRecord, PartitionChangeRecord
 from barnabas.metadata.topics import PartitionKey
 from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
 from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest
@@ -62,6 +62,7 @@ def handle_broker_heartbeat(
     )
     waits = bool(records) or not is_committed
     records += first_records_written(state, broker.id, _written(state, request))
+    records += _used_buckets(state, request)
     return Result(records, response, atomic=False, is_committed=is_committed, waits=waits)
 
 
@@ -91,6 +92,13 @@ def _written(state: ControllerState, request: BrokerHeartbeatRequest) -> list[Pa
         return []
     state.older_brokers.add(broker_id)
     return [partition.key for partition in state.image.topics.hosted_by(broker_id) if partition.blank]
+
+
+def _used_buckets(state: ControllerState, request: BrokerHeartbeatRequest) -> Iterator[PartitionChangeRecord]:
+    for each in request.buckets if isinstance(request, Heartbeat) else ():
+        partition = state.image.topics.partition(each.topic_id, each.partition_index)
+        if partition is not None and partition.leader == request.broker_id and partition.bucket != each.url:
+            yield PartitionChangeRecord(partition_id=partition.index, topic_id=partition.topic_id, bucket=each.url)
 
 
 def _load(request: BrokerHeartbeatRequest) -> Heartbeat.LoadPart | None:

@@ -22,6 +22,7 @@ from barnabas.broker.partitions.follower import FollowerRole
 from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.broker.partitions.partition import Partition
 from barnabas.broker.replicas.replica_manager import ReplicaManager
+from barnabas.broker.tiering import continuing
 from barnabas.client.producer.accumulator import Batcher
 from barnabas.client.producer.transactions import ProducerFenced, Transactions
 from barnabas.controller import controller
@@ -362,13 +363,6 @@ def _if_there_is_no_room(of_index: bool) -> Look:
     return look
 
 
-def _if_it_takes_back(seen: Callable[[], None], call: Callable[..., Any], head: Any, *args: Any) -> Any:
-    extended = call(head, *args)
-    if len(extended.log.entries) > len(head.log.entries):
-        seen()
-    return extended
-
-
 def _if_the_head_has_records(seen: Callable[[], None], call: Callable[..., Any], head: Any) -> Any:
     if head.log.start < head.log.end:
         seen()
@@ -459,8 +453,7 @@ PATHS: Final = (
     Path("offsets of an aborted transaction were dropped", Offsets, "replay_end", _if_offsets_are_dropped),
     Path("a producer met one with its id", Transactions, "_check", _if_it_raises(ProducerFenced)),
     # Tiered storage
-    Path("a leader took back segments that were set aside", decisions, "_extended", _if_it_takes_back),
-    Path("a leader without a log went on from the bucket", decisions, "without_producers", _always),
+    Path("a leader with a short log went on from the bucket", continuing, "go_on_from", _always),
     Path("a topic's remote records were given up", decisions, "emptied", _if_the_head_has_records),
     # Files
     Path("files that nobody used were closed", LogManager, "release_idle", _if_it_returns(bool)),

@@ -66,7 +66,8 @@ class Copier:
 
     def _lead(self, partition: Partition) -> None:
         if partition.leader is not None and partition.topic_id in self._context.image().mirrors.topics:
-            self._maybe_seal_again(partition, partition.leader)
+            if not partition.awaits_bucket:
+                self._maybe_seal_again(partition, partition.leader)
             self._update(partition)
 
     def _maybe_seal_again(self, partition: Partition, role: LeaderRole) -> None:

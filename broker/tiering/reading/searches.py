@@ -17,9 +17,16 @@ from barnabas.broker.tiering.reading.catalog import serving
 from barnabas.broker.tiering.reading.ranges import in_whole_blocks
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import RecordBatch, iter_batches
-from barnabas.storage.log.timestamps import TimestampOffset, first_in, max_timestamp_offset, offset_for_timestamp
+from barnabas.storage.log.timestamps import (
+    TimestampOffset,
+    first_in,
+    largest_in,
+    max_timestamp_offset,
+    offset_for_timestamp,
+)
 from barnabas.storage.remote.documents import DamagedObject
 from barnabas.storage.remote.lineage import between
+from barnabas.storage.remote.segments import PageReference, Run, entries_of
 
 if TYPE_CHECKING:
     from barnabas.broker.tiering.reading.catalog import Catalog
@@ -87,12 +94,41 @@ class Searches:
         _check_open(remote)
         local = max_timestamp_offset(log)
         least = 0 if local is None else max(0, local.timestamp)
-        entries = () if served is None else served.history.entries
-        # The record with an entry's largest timestamp may have been deleted. Then the next entry's counts.
-        for timestamp in sorted({entry.max_timestamp for entry in entries}, reverse=True):
-            if timestamp >= least and (found := await self.first_at(remote, timestamp)) is not None:
-                return found
-        return local
+        if served is None:
+            return local
+        offsets = range(max(log.log_start_offset, served.history.start), min(served.end, covered))
+        timestamp = await self._largest(remote, served.history.entries, offsets, least - 1)
+        return local if timestamp < least else await self.first_at(remote, timestamp) or local
+
+    async def _largest(self, remote: RemoteLog, entries: Run, offsets: range, largest: int) -> int:
+        """An entry's timestamp is only a limit, because its record may have been deleted or cut off."""
+        for entry in sorted(entries, key=lambda each: -each.max_timestamp):
+            part = range(max(entry.start, offsets.start), min(entry.end, offsets.stop))
+            if not part or entry.max_timestamp <= largest:
+                continue
+            if isinstance(entry, PageReference):
+                below = await remote.with_pages(partial(entries_of, entry))
+                largest = await self._largest(remote, below, part, largest)
+            else:
+                async with self._at_once:
+                    largest = await self._largest_in(remote, entry, part, largest)
+        return largest
+
+    async def _largest_in(self, remote: RemoteLog, segment: RemoteSegment, offsets: range, largest: int) -> int:
+        index = await self._catalog.index_of(remote, segment)
+        is_whole = offsets == range(index.base_offset, index.end_offset)
+        if is_whole or (
+            index.max_timestamp_offset in offsets
+            and await self._first_in(remote, segment, index.max_timestamp, offsets)
+        ):
+            return max(largest, index.max_timestamp)
+        position = max(index.position_before_time(largest + 1), index.position_before(offsets.start))
+        while position < index.position_after(offsets.stop):
+            batches, position = await self._read(remote, segment, index, position, _LARGEST_READ)
+            largest = max(
+                [largest, *(largest_in(each, offsets.start) for each in batches if each.last_offset in offsets)]
+            )
+        return largest
 
     async def uploaded_end(self, remote: RemoteLog) -> int | None:
         """The offset after the log's last record in the bucket. A leader that has claimed the head knows it."""
@@ -114,7 +150,9 @@ class Searches:
             epochs = between(history.epochs, history.start, end)
             if epochs and await leader_has(epochs[-1][0], end):
                 async with self._at_once:
-                    return RemoteState(history.start, end, epochs, await producers_at(remote, history, end))
+                    return RemoteState(
+                        history.start, end, epochs, (await producers_at(remote, history, end)).to_snapshot()
+                    )
         raise WireError(ErrorCode.OFFSET_NOT_AVAILABLE, f"{remote.folder} lacks the leader's offset {offset - 1}.")
 
     async def _read(

@@ -136,12 +136,13 @@ class TopicRecord(msgspec.Struct, frozen=True, kw_only=True):
 class PartitionRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The whole state of a partition.
 
-    `directories` holds one directory id for each of `replicas`, in the same order. Kafka does not have the last five
+    `directories` holds one directory id for each of `replicas`, in the same order. Kafka does not have the last seven
     fields. `emptied` are the replicas that restarted from scratch on another disk and have not been in sync since.
     `removed` are the brokers that lost their replica in a reassignment, so that they delete its log even if they were
     down at the time. `balancer_rate` is nonzero during a reassignment that the balancer began: each broker may copy
     this many bytes per second for it. `cancelled` means that an operator cancelled the last reassignment.
     `blank` means that the partition began with one replica in sync, and that no broker has reported a record in it.
+    `bucket` is the URL at which a leader has last found the partition's head, or empty if it has none.
     """
 
     TYPE: ClassVar[int] = 3
@@ -166,6 +167,7 @@ class PartitionRecord(msgspec.Struct, frozen=True, kw_only=True):
     blank: bool = False
     cuts: tuple[tuple[int, int], ...] = ()
     """Where the log's end may have moved back: see `log_cuts.py`."""
+    bucket: str = ""
 
 
 class ConfigRecord(msgspec.Struct, frozen=True, kw_only=True):
@@ -205,6 +207,7 @@ class PartitionChangeRecord(msgspec.Struct, frozen=True, kw_only=True):
     cancelled: bool | None = None
     blank: bool | None = None
     cuts: tuple[tuple[int, int], ...] | None = None
+    bucket: str | None = None
 
 
 class RemoveTopicRecord(msgspec.Struct, frozen=True, kw_only=True):

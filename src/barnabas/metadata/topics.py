@@ -61,6 +61,8 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """Whether an operator cancelled the last reassignment."""
     blank: bool = False
     """Whether it is known that the partition has never had a record."""
+    bucket: str = ""
+    """The URL of the bucket that has its remote records, if it has any."""
     number: int
     """The partition's place in this node's bitmaps. Other nodes may give it another, so `==` ignores it."""
 
@@ -93,6 +95,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             balancer_rate=record.balancer_rate,
             cancelled=record.cancelled,
             blank=record.blank,
+            bucket=record.bucket,
             number=number,
         )
 
@@ -118,6 +121,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             balancer_rate=self.balancer_rate,
             cancelled=self.cancelled,
             blank=self.blank,
+            bucket=self.bucket,
         )
 
     def merge(self, change: PartitionChangeRecord) -> PartitionImage:
@@ -147,6 +151,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             balancer_rate=_changed(change.balancer_rate, self.balancer_rate),
             cancelled=_changed(change.cancelled, self.cancelled),
             blank=_changed(change.blank, self.blank),
+            bucket=_changed(change.bucket, self.bucket),
             number=self.number,
         )
 

@@ -108,3 +108,14 @@ async def test_a_queue_whose_search_times_out_gets_an_error_that_its_members_ret
         [refused] = parts(await (await tiers.queue.member("a")).fetch())
         assert refused.error_code == ErrorCode.KAFKA_STORAGE_ERROR
         assert "did not answer in time" in refused.error_message
+
+
+async def test_the_largest_timestamp_is_that_of_a_record_that_is_left(tmp_path):
+    async with tiers_in(tmp_path) as tiers:
+        await tiers.write(times=[9000, 3000, 5000, 4000])
+        tiers.roll()
+        await tiers.write(times=[2000])
+        await tiers.move_out()
+        tiers.replica().advance_log_start(1)
+        found = await tiers.list_offset(-3)
+        assert (found.offset, found.timestamp) == (2, 5000)

@@ -28,7 +28,7 @@ async def test_followers_delete_what_the_bucket_has_and_the_next_leader_goes_on(
         first = await tiered.cluster.leader("t")
         await tiered.write("abcde")
         await tiered.until_tiered(4)
-        assert set(tiered.buckets[3 - first].counts()) == {"get"}
+        assert set(tiered.buckets[3 - first].counts()) == {"get", "get_range"}
         await tiered.cluster.kill(tiered.cluster.brokers[first])
         await tiered.write("fg")
         await tiered.until_tiered(6)
@@ -36,7 +36,7 @@ async def test_followers_delete_what_the_bucket_has_and_the_next_leader_goes_on(
         assert (await tiered.read(0, 7), tiered.head.set_aside) == (list("abcdefg"), ())
 
 
-async def test_an_unclean_leader_sets_records_aside_and_the_first_one_takes_them_back(tmp_path):
+async def test_each_unclean_leader_goes_on_after_the_bucket(tmp_path):
     async with tiered_cluster(tmp_path, brokers=2) as tiered:
         cluster = tiered.cluster
         await tiered.create(replicas=2, unclean_leader_election_enable="true")
@@ -50,27 +50,17 @@ async def test_an_unclean_leader_sets_records_aside_and_the_first_one_takes_them
         await cluster.stop(cluster.brokers[first])
 
         await tiered.restart(second)
-        await tiered.write("XY")
-        await tiered.until_tiered(4)
-        assert await tiered.read(0, 5) == list("abcXY")
-        assert [(each.start, each.end) for each in tiered.head.set_aside] == [(2, 6)]
+        assert await tiered.write("XYZ") == [6, 7, 8]
+        await tiered.until_tiered(8)
         await cluster.stop(cluster.brokers[second])
 
         await tiered.restart(first)
-        await tiered.write("hi")
-        await tiered.until_tiered(8)
-        assert await tiered.read(0, 9) == list("abcdefghi")
-
+        assert await tiered.write("h") == [8]
         await tiered.restart(second)
         await until_in_sync(tiered, 2)
         await cluster.stop(cluster.brokers[first])
         await cluster.leader("t", other_than=first)
-        assert await tiered.read(0, 9) == list("abcdefghi")
-        async with tiered.admin() as admin:
-            await admin.delete_records({("t", 0): 6})
-        await until(lambda: not tiered.head.set_aside)
-        await tiered.until_tidy()
-        assert len(tiered.stored_keys()) == 2
+        assert (await tiered.read(0, 9), tiered.head.set_aside) == (list("abcdefXYh"), ())
 
 
 async def test_an_open_transaction_holds_uploads_back_and_does_not_outlive_a_lost_log(tmp_path):
@@ -92,8 +82,10 @@ async def test_an_open_transaction_holds_uploads_back_and_does_not_outlive_a_los
         await tiered.cluster.stop(tiered.cluster.brokers[1])
         shutil.rmtree(tmp_path / "1" / "t-0")
         await tiered.restart(1)
-        assert await tiered.write("xyz") == [2, 3, 4]
-        await tiered.until_tiered(4)
+        assert await tiered.write("xyz") == [3, 4, 5]
+        await tiered.until_tiered(5)
+        name = f"{tiered.folder}/0/{tiered.head.log.entries[1].index_key}"
+        assert [each[1:3] for each in SegmentIndex.decode(tiered.store.contents[name], name).aborted] == [(0, 2)]
 
 
 @pytest.mark.parametrize("has_marker", [True, False])
@@ -126,14 +118,14 @@ async def test_a_follower_keeps_no_transaction_open_whose_marker_its_leader_has_
         await cluster.stop(cluster.brokers[first])
         shutil.rmtree(tmp_path / str(first) / "t-0")
         await tiered.restart(first)
-        assert await tiered.write("x") == [2]
+        assert await tiered.write("x") == [3]
 
         await tiered.restart(second)
         await until_in_sync(tiered, 2)
         await cluster.stop(cluster.brokers[first])
         await cluster.leader("t", other_than=first)
-        assert await tiered.write("yz") == [3, 4]
-        await tiered.until_tiered(4, [second])
+        assert await tiered.write("yz") == [4, 5]
+        await tiered.until_tiered(5, [second])
 
 
 async def test_a_sole_replica_without_its_segments_goes_on_after_the_bucket(tmp_path):
@@ -148,6 +140,8 @@ async def test_a_sole_replica_without_its_segments_goes_on_after_the_bucket(tmp_
             path.unlink()
         tiered.fail_all(Unavailable)
         await tiered.restart(1)
+        await tiered.cluster.stop(tiered.cluster.brokers[1])
+        await tiered.restart(1)
         async with trio.open_nursery() as nursery:
             nursery.start_soon(tiered.write, "X")
             tiered.buckets[1].requests.clear()
@@ -157,32 +151,24 @@ async def test_a_sole_replica_without_its_segments_goes_on_after_the_bucket(tmp_
         assert await tiered.read(4, 5) == ["X"]
 
 
-async def test_a_follower_keeps_the_logs_start_while_its_leaders_records_are_set_aside(tmp_path):
-    async with tiered_cluster(tmp_path, brokers=2, replica_fetch_backoff_ms=50) as tiered:
-        cluster = tiered.cluster
-        await tiered.create(replicas=2, unclean_leader_election_enable="true")
-        first = await cluster.leader("t")
-        second = 3 - first
-        await tiered.write("abc")
-        await tiered.until_tiered(2)
-        await cluster.stop(cluster.brokers[second])
-        await tiered.write("defg")
-        await tiered.until_tiered(6)
-        await cluster.stop(cluster.brokers[first])
-        await tiered.restart(second)
-        await tiered.write("XY")
+@pytest.mark.parametrize("deleted", [0, 2, 4])
+@pytest.mark.parametrize("is_rollback", [False, True])
+async def test_the_bucket_follows_only_a_start_that_was_ordered(tmp_path, deleted, is_rollback):
+    async with tiered_cluster(tmp_path) as tiered:
+        await tiered.create()
+        await tiered.write("abcde")
         await tiered.until_tiered(4)
-        await cluster.stop(cluster.brokers[second])
-
-        tiered.buckets[first].failing = Unavailable
-        await tiered.restart(first)
-        await cluster.leader("t", other_than=second)
-        tiered.buckets[second].requests.clear()
-        await tiered.restart(second)
-        await until(lambda: len(tiered.buckets[second].requests) >= 2)
-        tiered.buckets[first].failing = None
-        await until_in_sync(tiered, 2)
-        await cluster.stop(cluster.brokers[first])
-        await cluster.leader("t", other_than=first)
-        assert await tiered.start_offset() == 0
-        assert await tiered.read(0, 7) == list("abcdefg")
+        tiered.fail_all(Unavailable)
+        async with tiered.admin() as admin:
+            await admin.delete_records({("t", 0): deleted})
+        await tiered.cluster.stop(tiered.cluster.brokers[1])
+        if is_rollback:
+            (tmp_path / "1" / "log-start-offset-checkpoint").write_text("0\n1\nt 0 4\n")
+        else:
+            next((tmp_path / "1" / "t-0").glob("*.local-start")).unlink()
+        tiered.fail_all(None)
+        await tiered.restart(1)
+        await tiered.write("fg")
+        await tiered.until_tiered(6)
+        assert (await tiered.start_offset(), tiered.head.log.start) == (deleted, deleted)
+        assert await tiered.read(deleted, 7) == list("abcdefg")[deleted:]

@@ -38,7 +38,7 @@ def warnings(logs):
     return [line["reason"] for line in logs if line["event"] == "tiered storage is failing"]
 
 
-async def test_a_closed_segment_goes_up_at_once_and_a_start_sends_no_request(tmp_path):
+async def test_a_closed_segment_goes_up_at_once_and_a_clean_start_sends_no_request(tmp_path):
     async with tiered_cluster(tmp_path, **NEVER) as tiered:
         await tiered.create()
         await tiered.write(range(7))
@@ -47,7 +47,7 @@ async def test_a_closed_segment_goes_up_at_once_and_a_start_sends_no_request(tmp
         found = description(tiered)
         assert (found.name, found.partitions, found.replication_factor) == ("t", 1, 1)
         assert found.configs["local.retention.bytes"] == "1"
-        await tiered.cluster.kill(tiered.cluster.brokers[1])
+        await tiered.cluster.stop(tiered.cluster.brokers[1])
         tiered.buckets[1].requests.clear()
         await tiered.restart(1)
         assert (await tiered.start_offset(), tiered.buckets[1].requests) == (0, [])

@@ -6,6 +6,7 @@ import pytest
 import trio
 from msgspec.structs import replace
 
+from barnabas.operations.api import tier_status
 from barnabas.storage.bucket.errors import Unavailable
 from barnabas.storage.log.local_starts import LocalStarts
 from barnabas.storage.remote.documents import encode
@@ -110,3 +111,45 @@ async def test_a_deletion_that_an_election_interrupts_leaves_no_order_to_the_nex
         await added.wait()
         await until(lambda: not partition.log.local_starts)
         assert partition.log.local_start_offset == 0
+
+
+@pytest.mark.parametrize("is_given_up", [False, True])
+async def test_a_leader_without_its_disk_waits_for_the_bucket_that_has_its_records(tmp_path, is_given_up):
+    async with tiered_cluster(tmp_path) as tiered:
+        await tiered.create(unclean_leader_election_enable="true")
+        await tiered.write("abcde")
+        await tiered.until_tiered(4)
+        await tiered.cluster.stop(tiered.cluster.brokers[1])
+        shutil.rmtree(tmp_path / "1" / "t-0")
+        wrong = tiered.buckets[1].store = MemoryBucket()
+        with capture_logs() as logs:
+            await tiered.restart(1)
+            await until(lambda: bool(warnings(logs)))
+        async with tiered.admin() as admin:
+            assert "serves nothing until it can use the bucket" in (await tier_status(admin))[0].error
+        if is_given_up:
+            await tiered.configure(remote_storage_enable="false", remote_log_delete_on_disable="true")
+            assert await tiered.write("X") == [0]
+        else:
+            tiered.buckets[1].store = tiered.store
+            assert await tiered.write("X") == [4]
+            assert (await tiered.read(0, 5), wrong.contents) == (list("abcdX"), {})
+
+
+@pytest.mark.parametrize("ending", [".log", ".index"])
+async def test_a_segment_stays_on_the_disks_until_its_missing_object_is_back(tmp_path, ending):
+    async with tiered_cluster(tmp_path, brokers=2) as tiered:
+        await tiered.create(replicas=2, local_retention_bytes="-2")
+        await tiered.write("abcde")
+        await until(lambda: tiered.head.log.end == 4)
+        leader = await tiered.cluster.leader("t")
+        name = min(each for each in tiered.store.contents if each.endswith(ending))
+        data = tiered.store.contents.pop(name)
+        tiered.buckets[leader].failing = Unavailable
+        with capture_logs() as logs:
+            await tiered.configure(local_retention_bytes="1")
+            await until(lambda: any(name in each for each in warnings(logs)))
+        assert tiered.local_bases(3 - leader) == [0, 2, 4]
+        tiered.buckets[leader].failing = None
+        await tiered.until_tiered(4)
+        assert tiered.store.contents[name] == data

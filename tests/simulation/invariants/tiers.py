@@ -58,11 +58,6 @@ class TierInvariants:
         self._nodes = {node.host: node for node in cluster.brokers}
         self._listings = defaultdict(Listing)
         self._given_up = set()
-        self._forgotten = defaultdict(int)
-        """The highest offset at which each partition began without producers, because it had lost its log.
-
-        A head forgets this offset when it sets that lineage aside.
-        """
         self._segments = {}
         """The batches of each segment object that was listed, by its name."""
         self._stable = defaultdict(set)
@@ -169,7 +164,7 @@ class TierInvariants:
         for batch in lineage:
             if log.epochs.epoch_for_offset(batch.end - 1) != batch.epoch:
                 raise Violation(f"{name} does not know the epoch of {batch}")
-        forgotten = self._forgotten[key]
+        forgotten = self._listings[key].head.log.restored_end
         latest = {batch.producer_id: batch for batch in lineage if batch.producer_id >= 0 and batch.end > forgotten}
         for producer_id, batch in latest.items() if not self._furthest_ms else ():
             state = known.get(producer_id)
@@ -238,7 +233,6 @@ class TierInvariants:
         if head.leader_epoch < old.head.leader_epoch or head.sequence <= old.head.sequence:
             raise Violation(f"{host} replaces {name} of epoch {old.head.leader_epoch} by an older one: {head}")
         self._listings[key] = new = Listing(head)
-        self._forgotten[key] = max(self._forgotten[key], head.log.restored_end)
         if self._is_deleted(key[0]):
             return
         self._given_up.update(folder + each for each in head.doomed)

@@ -18,7 +18,7 @@ def check(seen: Examination) -> Iterator[Finding]:
     """All findings about partitions and the groups that read them."""
     for topic in seen.snapshot.topics:
         min_isr = _min_isr(seen, topic)
-        yield from _offline(topic)
+        yield from _offline(seen, topic)
         yield from _under_min_isr(topic, min_isr)
         yield from _under_replicated(topic, min_isr)
     yield from _falling_behind(seen)
@@ -45,21 +45,38 @@ def _missing(topic: TopicDescription, numbers: list[int]) -> frozenset[int]:
     return frozenset(broker for p in partitions for broker in p.out_of_sync or p.adding)
 
 
-def _offline(topic: TopicDescription) -> Iterator[Finding]:
+def _offline(seen: Examination, topic: TopicDescription) -> Iterator[Finding]:
     numbers = _which(topic, lambda p: p.leader == NO_LEADER)
     if numbers:
-        brokers = {broker for number in numbers for broker in topic.partitions[number].replicas}
         yield Finding(
             Severity.ERROR,
             "offline-partitions",
             f"topic {topic.name}",
             f"{counted(len(numbers), 'partition')} without a leader: {listed(numbers)}",
             "clients cannot write to them or read from them",
-            f"start {named_brokers(brokers)}, which should have them; the logs there say why they do not run",
+            _way_to_a_leader(seen, topic, numbers),
             due_to=frozenset(
                 broker for n in numbers for broker in topic.partitions[n].isr or topic.partitions[n].replicas
             ),
         )
+
+
+def _way_to_a_leader(seen: Examination, topic: TopicDescription, numbers: list[int]) -> str:
+    partitions = [topic.partitions[number] for number in numbers]
+    brokers = {broker for each in partitions for broker in each.replicas}
+    running = {each.node.id for each in seen.snapshot.cluster.brokers if not each.fenced}
+    if not brokers <= running or any(each.offline_replicas for each in partitions):
+        return f"start {named_brokers(brokers)}, which should have them; the logs there say why they do not run"
+    is_tiered = any(each.topic == topic.name for each in seen.tiers)
+    result = (
+        "brings back what the bucket has, and may lose later records"
+        if is_tiered
+        else "loses what the new leader lacks"
+    )
+    return (
+        "their brokers run, but no replica is known to have all records, as after a lost disk. Bring the disk back, "
+        f"or run `barnabas cluster elect-leaders --unclean --topic {topic.name}`, which {result}"
+    )
 
 
 def _under_min_isr(topic: TopicDescription, min_isr: int) -> Iterator[Finding]:

@@ -6,8 +6,10 @@ from dataclasses import dataclass
 
 from barnabas.operations.tier.access import read_head
 from barnabas.server.async_bucket import AsyncBucket
+from barnabas.server.remote_batches import producers_before
 from barnabas.storage.bucket.errors import Missing
-from barnabas.storage.producers.state import CorruptSnapshot, ProducerStates
+from barnabas.storage.producers.state import ProducerState
+from barnabas.storage.remote.cut_transactions import open_before
 from barnabas.storage.remote.documents import DamagedObject, decode
 from barnabas.storage.remote.head import History
 from barnabas.storage.remote.index import SegmentIndex
@@ -39,16 +41,22 @@ async def read_edges(bucket: AsyncBucket, folder: str) -> Edges:
 
 
 async def _edges(bucket: AsyncBucket, folder: str, log: History) -> Edges:
-    first, last = await _segment_at(bucket, folder, log, log.start), await _segment_at(bucket, folder, log, log.end - 1)
-    name = f"{folder}/{last.index_key}"
-    index = SegmentIndex.decode((await bucket.get(name)).data, name)
-    try:
-        producers = ProducerStates.from_snapshot(index.producers_at_end, log.end) if index.producers_at_end else ()
-    except CorruptSnapshot as error:
-        raise DamagedObject(name, str(error)) from None
-    opened = {(each.producer_id, each.txn_first_offset) for each in producers if 0 <= each.txn_first_offset < log.end}
+    first = await _segment_at(bucket, folder, log, log.start)
+    _, index, producers = await read_end(bucket, folder, log)
+    opened = {(each.producer_id, each.txn_first_offset) for each in producers}
     aborted = {(each.producer_id, each.first_offset) for each in index.aborted}
     return Edges(first.max_timestamp, first.bytes, len(opened - aborted))
+
+
+async def read_end(
+    bucket: AsyncBucket, folder: str, log: History
+) -> tuple[RemoteSegment, SegmentIndex, list[ProducerState]]:
+    """The last segment of a log with records, its index, and the producers whose transactions are open after it."""
+    last = await _segment_at(bucket, folder, log, log.end - 1)
+    name = f"{folder}/{last.index_key}"
+    index = SegmentIndex.decode((await bucket.get(name)).data, name)
+    producers = await producers_before(bucket, f"{folder}/{last.log_key}", index, log.end)
+    return last, index, open_before(producers, log.end)
 
 
 async def _segment_at(bucket: AsyncBucket, folder: str, log: History, offset: int) -> RemoteSegment:

@@ -1,7 +1,8 @@
 """Carries out a restore. Each step can be repeated, so a run that was interrupted is finished by the next one.
 
 1. The topic is created in a state in which no replica leads or follows (`metadata/restored_topics.py`).
-2. Each partition's segments and pages are copied into the new topic's folder. Its head is written last, and only once.
+2. Each partition's segments and pages are copied into the new topic's folder, and lost markers are added
+   (`closing.py`). Its head is written last, and only once.
 3. Each replica reads that head, and goes on from its end (`broker/tiering/restoring.py`).
 4. When the replicas report this, the topic is opened.
 
@@ -25,6 +26,7 @@ from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Progress, Report, ignore
 from barnabas.operations.snapshot import is_gone
 from barnabas.operations.tier.access import bucket_failures, for_all, read_head, sizes_in, unfold
+from barnabas.operations.tier.closing import closed
 from barnabas.operations.tier.contents import StoredPartition, stored_partition
 from barnabas.operations.tier.planning import TopicRestore, restore_source_of
 from barnabas.operations.wording import listed
@@ -233,11 +235,15 @@ class _Copier:
         for key, size in wanted.items():
             if key not in present or size not in (None, present[key]):
                 raise DamagedObject(f"{old}/{key}", f"its copy has {present.get(key, 0)} bytes instead of {size}")
+        log, added = await closed(self._source, old, head.log)
+        for key, data in added.items():
+            await self.target.put(f"{new}/{key}", data)
+            wanted[key] = len(data)
         left_over = tuple(key for key in present if key not in wanted and key.startswith(_FOLDERS))
         copied = Head(
             sequence=1,
             leader_epoch=head.leader_epoch,
-            log=head.log,
+            log=log,
             set_aside=head.set_aside,
             doomed=left_over,
             restored_from=old.rpartition("/")[0],

@@ -14,6 +14,7 @@ from barnabas.storage.log import leader_epochs as epochs_file
 from barnabas.storage.log.blocking_work import Flush
 from barnabas.storage.log.leader_epochs import LeaderEpochs
 from barnabas.storage.log.local_starts import LocalStarts
+from barnabas.storage.log.ordered_start import OrderedStart
 from barnabas.storage.log.producer_snapshots import ProducerSnapshots
 from barnabas.storage.producers.state import ProducerStates
 from barnabas.storage.segments.segment import Segment
@@ -32,6 +33,7 @@ class LogFiles:
         "_unsynced",
         "config",
         "directory",
+        "doubtful_end",
         "epochs",
         "generation",
         "is_moving",
@@ -40,7 +42,7 @@ class LogFiles:
         "log_end_offset",
         "log_start_offset",
         "on_rewind",
-        "opened_empty_at",
+        "ordered_start",
         "partition",
         "producers",
         "recovery_notes",
@@ -87,6 +89,7 @@ class LogFiles:
         self.producers = producers
         self.snapshots = snapshots
         self.local_starts = local_starts
+        self.ordered_start = OrderedStart(disk, directory)
         self.is_moving = False
         """Whether it is being copied to another log directory, and so keeps the segments that the bucket has too."""
         self.log_start_offset = log_start_offset
@@ -100,8 +103,8 @@ class LogFiles:
         """The number of truncations."""
         self.recovery_notes: list[str] = []
         """Descriptions of the repairs that were made when the log was opened."""
-        self.opened_empty_at: int | None = None
-        """The offset at which the log began anew, if it was opened without any segment that it could use."""
+        self.doubtful_end: int | None = None
+        """Its end when it was opened, if it was empty or shorter than it had been. Files may have been removed."""
         self.on_rewind: Callable[[], None] | None = None
         """Called when the recovery point or the log's start went back, because checkpoints may have higher values."""
 
@@ -122,6 +125,17 @@ class LogFiles:
     def has_remote_part(self) -> bool:
         """Whether only the bucket has the log's first records."""
         return self.log_start_offset < self.local_start_offset
+
+    @property
+    def may_be_tiered(self) -> bool:
+        """Whether the bucket may have some of its records."""
+        return self.config.remote_storage_enable or self.config.remote_log_delete_on_disable or self.has_remote_part
+
+    @property
+    def certain_start(self) -> int:
+        """The records before it were given up. It is below the start if only a lack of segments may have moved that."""
+        start = self.log_start_offset
+        return min(start, self.ordered_start.offset) if start == self._segments[0].base_offset else start
 
     @property
     def size(self) -> int:

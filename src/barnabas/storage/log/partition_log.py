@@ -29,6 +29,7 @@ from barnabas.storage.log.follower_append import checked_batches, runs
 from barnabas.storage.log.leader_epochs import LeaderEpochs
 from barnabas.storage.log.local_starts import LocalStarts
 from barnabas.storage.log.log_files import LogFiles
+from barnabas.storage.log.ordered_start import OrderedStart
 from barnabas.storage.log.producer_snapshots import ProducerSnapshots, load_producers
 from barnabas.storage.log.retention import expired_segments, expired_with_remote_part
 from barnabas.storage.producers.state import ProducerStates
@@ -268,6 +269,9 @@ class PartitionLog(LogFiles):
         """Remove everything, and start again with an empty segment at `offset`."""
         self.generation += 1
         self._sync_identity()
+        start = offset if log_start_offset is None else log_start_offset
+        if self.may_be_tiered and (start > self.log_start_offset or start <= self.certain_start):
+            self.ordered_start.move_to(start)
         if self.local_starts:
             self._disk.fsync_directory(self.directory)  # segments that left earlier must not come back alone
         self._segments.remove_from(0)
@@ -280,7 +284,7 @@ class PartitionLog(LogFiles):
         segment = new_segment(self._disk, self.directory, offset, self.config, now_ms)
         self._segments.append(segment)
         self._end_at(offset)
-        self.log_start_offset = offset if log_start_offset is None else log_start_offset
+        self.log_start_offset = start
         self._rewound()
 
     def _sync_identity(self) -> None:
@@ -344,6 +348,19 @@ class PartitionLog(LogFiles):
             removal = self._drop_segments(offset)
         return removal
 
+    def regain_start(self, offset: int, epochs: Sequence[tuple[int, int]]) -> None:
+        """The bucket has the records from `offset` up to the first segment, and the log had forgotten them.
+
+        `epochs` are those of both tiers. All is durable afterwards. Raises StorageError.
+        """
+        if self._flush is not None:
+            self._flush.forget_epochs()
+        known = LeaderEpochs(list(epochs))
+        self._disk.write_file(f"{self.directory}/{epochs_file.FILE_NAME}", known.to_file())
+        self.local_starts.add(self._segments[0].base_offset)
+        self.log_start_offset, self.epochs = offset, known
+        self._rewound()
+
     def advance_local_start(self, offset: int) -> Removal:
         """The bucket has the segments before `offset`. Returns their removal.
 
@@ -383,6 +400,7 @@ class PartitionLog(LogFiles):
             segment.moved_to(directory)
         self.snapshots = ProducerSnapshots(copy._disk, directory, copy.snapshots.offsets)
         self.local_starts = LocalStarts(copy._disk, directory, copy.local_starts.offsets)
+        self.ordered_start = OrderedStart(copy._disk, directory, copy.ordered_start.offset)
         self.recovery_point = copy.recovery_point
         self._unsynced = [directory + path[len(copy.directory) :] for path in copy._unsynced]
         self._new_files = self._new_folder = self.epochs.dirty = True

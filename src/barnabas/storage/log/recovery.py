@@ -19,6 +19,7 @@ from barnabas.storage.disk.disk import Disk
 from barnabas.storage.log import leader_epochs as epochs_file
 from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs
 from barnabas.storage.log.local_starts import LOCAL_START_SUFFIX, LocalStarts
+from barnabas.storage.log.ordered_start import ORDERED_START_SUFFIX
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.producer_snapshots import SNAPSHOT_SUFFIX, ProducerSnapshots, load_producers
 from barnabas.storage.log.segment_swap import finish_swaps
@@ -72,6 +73,7 @@ class _Opening:
         self.segments = SegmentList()
         self.snapshots = ProducerSnapshots(disk, directory)
         self.local_starts = LocalStarts(disk, directory)
+        self.ordered_start = 0
         self.epochs = LeaderEpochs()
         self.topic_id = ZERO_UUID
 
@@ -84,8 +86,7 @@ class _Opening:
             producers = self._recover(recovery_point)
             clean = False
         end_offset = self._end_offset() if producers is None else producers.end_offset
-        is_empty = not self.segments or end_offset < log_start_offset
-        if is_empty:
+        if not self.segments or end_offset < log_start_offset:
             self._start_empty(log_start_offset)
             end_offset, producers = log_start_offset, ProducerStates(log_start_offset)
             clean = False
@@ -120,7 +121,8 @@ class _Opening:
             now_ms=self.now_ms,
         )
         log.recovery_notes = self.notes
-        log.opened_empty_at = end_offset if is_empty else None
+        log.ordered_start.offset = self.ordered_start
+        log.doubtful_end = end_offset if end_offset == log_start_offset or end_offset < recovery_point else None
         if not clean and self.topic_id != ZERO_UUID:
             # The process that wrote it may have died before it was durable, and it must not be older than the records.
             log.sync_with_next_flush(f"{self.directory}/{PARTITION_METADATA}")
@@ -149,6 +151,8 @@ class _Opening:
             )
         starts = (int(name[:20]) for name in sizes if _is_numbered(name, LOCAL_START_SUFFIX))
         self.local_starts = LocalStarts(self.disk, self.directory, starts)
+        ordered = (int(name[:20]) for name in sizes if _is_numbered(name, ORDERED_START_SUFFIX))
+        self.ordered_start = max(ordered, default=0)
         self._remove_what_left(bases)
         # Empty segments in the middle are left by failed rolls. The log starts with the first segment, even if it is
         # empty: Kafka's cleaner or a crash may have emptied it, and then the later segments cannot be used without it.

@@ -44,6 +44,14 @@ def first_in(batch: RecordBatch, timestamp: int, start_offset: int) -> Timestamp
     return None
 
 
+def largest_in(batch: RecordBatch, start_offset: int) -> int:
+    """The largest timestamp of the batch's records from `start_offset` on, or -1."""
+    if batch.base_offset >= start_offset:
+        return batch.max_timestamp
+    records = (pair for offsets, timestamps, _, _ in batch.outlines() for pair in zip(offsets, timestamps, strict=True))
+    return max((timestamp for offset, timestamp in records if offset >= start_offset), default=-1)
+
+
 def max_timestamp_offset(log: PartitionLog) -> TimestampOffset | None:
     """The first record with the largest timestamp, or None if there is no record. May wait for the disk."""
     segment = max(log.segments, key=Segment.read_max_timestamp)

@@ -5,9 +5,9 @@ These rules hold:
 - A leader never replaces the head of a later epoch (`is_fenced`). Its first change fences earlier leaders.
 - An object is announced before it is uploaded. The next head either lists it or abandons it.
 - An object is deleted only after a head has doomed it. No later head lists it again, and no retained record needs it.
-- `head.log` has no gap, and is the leader's own history. After an unclean election the rest is set aside. Another
-  replica may have deleted its copy of those records, so it takes them back if it leads.
-- The head's start follows the log's, which is durable by then.
+- `head.log` has no gap, and is the leader's own history. A leader that `is_behind` takes that history over. Only a
+  mirror's cut, or a log with newer records, sets a part aside. A replica that still counts on that part takes it back.
+- The head's start follows the log's, which is durable by then, and which retention or a user has ordered.
 
 A segment that is cut has a part in two histories. The upper part owns the objects. Every start that passes the upper
 part also passes the lower one, so the lower part never outlives them.
@@ -38,6 +38,11 @@ class Replica(msgspec.Struct, frozen=True):
     local_start: int
     end: int
     epochs: Epochs
+
+    @property
+    def last_epoch(self) -> int:
+        """Of its last record, or -1."""
+        return max((epoch for epoch, _ in between(self.epochs, self.start, self.end)), default=-1)
 
 
 class MissingRecords(Exception):
@@ -73,6 +78,15 @@ def covered_end(head: Head, replica: Replica) -> int:
 # Lineages
 
 
+def is_behind(head: Head, replica: Replica, end: int) -> bool:
+    """Whether the replica lacks some of the bucket's offsets before `end`, and has no newer records in their place."""
+    if end <= replica.start or end < head.log.start:
+        return False
+    if not head.log.epochs:
+        return replica.end < end and replica.last_epoch <= head.leader_epoch
+    return covered_end(head, replica) < end and replica.last_epoch <= head.log.epochs[-1][0]
+
+
 def aligned(head: Head, replica: Replica, pages: Pages, *, is_trusted: bool = True) -> Head:
     """The head whose log is the leader's history, and reaches its local segments. Raises PageNeeded, MissingRecords.
 
@@ -83,14 +97,15 @@ def aligned(head: Head, replica: Replica, pages: Pages, *, is_trusted: bool = Tr
     start = max(replica.start, min(head.log.start, max(shared, replica.local_start)))
     if shared < head.log.end or not is_trusted:
         # Shared segments go too, if the leader has them: their transactions may have ended in the other lineage.
-        head = _set_aside_from(head, min(shared, replica.local_start), pages)
+        head = set_aside_from(head, min(shared, replica.local_start), pages)
     head = _started_at(head, start)
     while head.log.end < replica.local_start:
         head = _extended(head, replica, pages)
     return head
 
 
-def _set_aside_from(head: Head, offset: int, pages: Pages) -> Head:
+def set_aside_from(head: Head, offset: int, pages: Pages) -> Head:
+    """End the log at `offset`. The rest stays in the bucket until retention passes it. Raises PageNeeded."""
     if offset >= head.log.end:
         return head
     lower, upper, opened = _split(head.log, offset, pages)
@@ -138,10 +153,7 @@ def _with_entries(*histories: History) -> tuple[History, ...]:
 
 
 def without_producers(head: Head) -> Head:
-    """The leader has lost its log, and with it the markers of the transactions that are open at the head's end.
-
-    These have all ended, and the indexes know how. No replica may wait for their markers.
-    """
+    """The records are from another cluster, whose producer ids mean nothing here."""
     return replace(head, log=replace(head.log, restored_end=head.log.end))
 
 

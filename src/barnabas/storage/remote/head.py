@@ -83,7 +83,7 @@ class Head(msgspec.Struct, frozen=True):
     log: History = History()
     """The remote part of the partition's log."""
     set_aside: tuple[History, ...] = ()
-    """What unclean elections took from the log. It is not served, and a later leader may take it back."""
+    """What cuts and elections took from the log. It is not served, and a later leader may take it back."""
     announced: tuple[Key, ...] = ()
     """Objects that the writer is uploading."""
     abandoned: tuple[Abandoned, ...] = ()

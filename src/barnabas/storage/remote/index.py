@@ -10,14 +10,13 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from struct import Struct
-from typing import Final
+from typing import Final, Protocol
 
 import msgspec
 
 from barnabas.protocol.records.batch import BATCH_OVERHEAD, LOG_OVERHEAD, MAGIC, NO_TIMESTAMP
 from barnabas.protocol.records.crc32c import crc32c
 from barnabas.protocol.types import Buffer
-from barnabas.storage.disk.disk import File
 from barnabas.storage.remote.documents import FORMAT, DamagedObject
 from barnabas.storage.segments.transaction_index import AbortedTransaction
 
@@ -117,7 +116,17 @@ class SegmentIndex(msgspec.Struct, frozen=True):
         return _MARK.unpack_from(self.marks, number * _MARK.size)
 
 
-def index_of(file: File, base_offset: int, end_offset: int, size: int, block_size: int = BLOCK_BYTES) -> SegmentIndex:
+class Batches(Protocol):
+    """A segment's bytes. A `File` is one."""
+
+    @property
+    def path(self) -> str: ...
+    def read(self, position: int, size: int) -> memoryview: ...
+
+
+def index_of(
+    file: Batches, base_offset: int, end_offset: int, size: int, block_size: int = BLOCK_BYTES
+) -> SegmentIndex:
     """Read a local segment, and index its batches. It has no transactions, epochs or producers yet. For a thread.
 
     Raises StorageError, and DamagedObject if a batch is bad: the bucket must not get a copy that replaces good ones.

@@ -56,7 +56,7 @@ async def wake_old_leader(archive):
 
 
 async def elect_uncleanly_and_back(archive):
-    """Two replicas lead in turn, each without the other's latest records. The first gets its own back."""
+    """Two replicas lead in turn, each without the other's latest records. Each goes on after the bucket."""
     cluster = archive.cluster
     await archive.start()
     async with archive.watched():
@@ -67,19 +67,21 @@ async def elect_uncleanly_and_back(archive):
         own = await send(archive, 4)
         await settled(archive)
         await first.stop()
+        kept, _ = archive.in_bucket(shared + own)
         other.start()
         await until(archive.leader, PATIENCE, f"{other} does not lead")
         rival = await send(archive, 6)
         await settled(archive)
-        await archive.expect(shared + rival)
+        await archive.expect(kept + rival)
         await other.stop()
+        kept, _ = archive.in_bucket(kept + rival)
         first.start()
         await until(archive.leader, PATIENCE, f"{first} does not lead")
-        own += await send(archive, 2)
+        own = await send(archive, 2)
         other.start()
         await until(lambda: len(archive.state().isr) == 2, PATIENCE, f"{other} does not catch up")
         await settled(archive)
-        await archive.expect(shared + own)
+        await archive.expect(kept + own)
 
 
 async def clean_up(archive):

@@ -1,4 +1,4 @@
-"""Replicas lead in a drawn order, often alone, so that lineages are set aside and taken back again and again."""
+"""Replicas lead in a drawn order, often alone, so that short logs meet the bucket again and again."""
 
 from __future__ import annotations
 

@@ -16,6 +16,7 @@ from barnabas.broker.tiering.remote_log import RemoteLog
 from barnabas.operations.tier import restore
 from barnabas.storage.bucket.errors import Unavailable
 from barnabas.storage.log.local_starts import LocalStarts
+from barnabas.storage.producers.state import ProducerStates
 from barnabas.storage.remote import decisions, schedule
 from tests.simulation.mutants.mutant import Mutant, Patch, always, nothing, wrapped
 from tests.simulation.scripted.tiers import disasters, power, rivals
@@ -37,8 +38,8 @@ async def _delete_first(original, leader, head, changed):
     return await original(leader, head, changed)
 
 
-async def _no_producers(*_):
-    return b""
+async def _no_producers(remote, history, offset):
+    return ProducerStates(offset)
 
 
 def _with_own_marker(original, log, segment, end):
@@ -143,15 +144,15 @@ MUTANTS: Final = (
         promise="knows the producer of",
     ),
     _bug(
-        "the bucket forgets the records that an unclean election has set aside",
+        "a stale leader overrules the bucket",
         rivals.elect_uncleanly_and_back,
-        wrapped(decisions, "_set_aside_from", lambda original, *given: replace(original(*given), set_aside=())),
-        promise="drops .* from .*/head",
+        Patch(decisions, "is_behind", nothing),
+        promise="a reader got .*, and not",
     ),
     _bug(
         "a leader that has lost its disk buries the bucket",
         disasters.lose_only_replica,
-        Patch(Leadership, "_has_lost_its_log", nothing),
+        Patch(decisions, "is_behind", nothing),
         promise="a new record got offset",
     ),
     _bug(
