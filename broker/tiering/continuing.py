@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.tiering.local_retention import is_trusted, replica_of, settle_start, synced
 from barnabas.broker.tiering.resources import Superseded
+from barnabas.broker.tiering.uploads import new_name, segments_after, upload
 from barnabas.metadata.records import LeaderRecoveryState
 from barnabas.server.logging import get_logger
 from barnabas.server.remote_batches import producers_before, read_batches
@@ -25,6 +26,7 @@ from barnabas.storage.producers.state import ProducerStates
 from barnabas.storage.remote import decisions
 from barnabas.storage.remote.cut_transactions import lost_markers, open_before
 from barnabas.storage.remote.documents import DamagedObject
+from barnabas.storage.remote.names import index_key, log_key
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
@@ -102,7 +104,9 @@ class Continuation:
         end = min(head.log.end, mirror.cut_offset) if is_cut else head.log.end
         is_at_cut = is_cut and replica_of(partition).last_epoch < mirror.cut_epoch
         is_behind = decisions.is_behind(head, replica_of(partition), end)
-        reopens = is_at_cut and log.log_end_offset == end > head.log.start and self._has_remote_transaction()
+        reopens = is_at_cut and partition.awaits_bucket and not is_behind and self._has_remote_transaction(head, end)
+        if reopens:
+            head, end = await self._with_local_tail(head), log.log_end_offset
         if is_behind or reopens:
             partition.awaits_bucket = True
             await self._go_on_at(head.log, end, is_cut=is_cut)
@@ -127,13 +131,33 @@ class Continuation:
         if not self._partition.awaits_bucket:
             raise Superseded
 
-    def _has_remote_transaction(self) -> bool:
+    def _has_remote_transaction(self, head: Head, end: int) -> bool:
         log = self._partition.log
-        return log.has_remote_part and bool(open_before(log.producers, log.local_start_offset))
+        is_joined = (
+            head.log.start < log.local_start_offset <= end == decisions.covered_end(head, replica_of(self._partition))
+        )
+        return is_joined and log.has_remote_part and bool(open_before(log.producers, log.local_start_offset))
+
+    async def _with_local_tail(self, head: Head) -> Head:
+        """The log is about to be made anew, so the bucket must have all of it. These heads claim nothing yet."""
+        resources, partition = self._resources, self._partition
+        partition.log.roll(resources.now_ms())
+        for segment, end in segments_after(partition.log, head.log.end):
+            name = new_name(resources, partition, segment.base_offset)
+            tidy = decisions.with_abandoned(head, resources.now_ms())
+            head = await self._swap(
+                head, decisions.with_announced(tidy, (log_key(name), index_key(name))), head.leader_epoch
+            )
+            entry, epochs = await upload(resources, self._remote, name, segment, head.log.end, end)
+            head = await self._swap(head, decisions.with_segment(head, entry, epochs), head.leader_epoch)
+        return head
 
     async def _claim(self, head: Head, changed: Head) -> Head:
+        return await self._swap(head, changed, self._partition.leader_epoch)
+
+    async def _swap(self, head: Head, changed: Head, epoch: int) -> Head:
         self._check()
-        new = decisions.successor(head, changed, self._partition.leader_epoch)
+        new = decisions.successor(head, changed, epoch)
         await self._remote.swap(head, new)
         self._check()
         return new

@@ -25,7 +25,15 @@ from barnabas.broker.tiering.local_retention import (
 )
 from barnabas.broker.tiering.remote_log import REMOTE_ERRORS
 from barnabas.broker.tiering.resources import Resources, Superseded
-from barnabas.broker.tiering.uploads import due_segment, is_settled, outline, segments_after, upload, upload_again
+from barnabas.broker.tiering.uploads import (
+    due_segment,
+    is_settled,
+    new_name,
+    outline,
+    segments_after,
+    upload,
+    upload_again,
+)
 from barnabas.server.logging import get_logger
 from barnabas.storage.bucket.errors import BucketError
 from barnabas.storage.log.leader_epochs import LeaderEpochs
@@ -34,7 +42,7 @@ from barnabas.storage.remote.decisions import MissingRecords
 from barnabas.storage.remote.documents import encode
 from barnabas.storage.remote.head import Head
 from barnabas.storage.remote.lineage import between, joined
-from barnabas.storage.remote.names import HEAD, index_key, log_key, page_key, unique_name
+from barnabas.storage.remote.names import HEAD, index_key, log_key, page_key
 from barnabas.storage.remote.schedule import oldest_retained_timestamp, retained_from
 from barnabas.storage.remote.segments import Page, PageNeeded, Pages, full_page
 
@@ -44,7 +52,6 @@ if TYPE_CHECKING:
 
 logger = get_logger("barnabas.broker.tiering")
 
-_RANDOM_BYTES: Final = 8
 
 Commit = Callable[[Head], Head]
 """Adds objects that are whole in the bucket to the head that has announced them."""
@@ -287,7 +294,7 @@ class Leadership:
         partition, log = self._partition, self._partition.log
         place = full_page(head.log.entries)
         if place is not None and head.log.entries[place.start].start > head.log.start:
-            name = self._new_name(head.log.entries[place.start].start)
+            name = new_name(self._resources, partition, head.log.entries[place.start].start)
             return Writing((page_key(name),), partial(self._write_page, name, head, place))
         due = due_segment(log, head.log.end, self._resources.now_ms())
         if due is None:
@@ -299,11 +306,8 @@ class Leadership:
         if not is_settled(partition, end):
             self.awaited = end
             return None
-        name = self._new_name(segment.base_offset)
+        name = new_name(self._resources, partition, segment.base_offset)
         return Writing((log_key(name), index_key(name)), partial(self._write_segment, name, segment, head.log.end, end))
-
-    def _new_name(self, offset: int) -> str:
-        return unique_name(offset, self.epoch, self._resources.context.rng.randbytes(_RANDOM_BYTES))
 
     async def _write_page(self, name: str, head: Head, place: slice) -> Commit:
         async with self._resources.requests:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 from itertools import dropwhile
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
@@ -13,7 +13,7 @@ from barnabas.storage.disk.disk import File, StorageError
 from barnabas.storage.producers.state import ProducerStates
 from barnabas.storage.remote.index import SegmentIndex, index_of
 from barnabas.storage.remote.lineage import Epochs, between
-from barnabas.storage.remote.names import index_key, log_key
+from barnabas.storage.remote.names import index_key, log_key, unique_name
 from barnabas.storage.remote.schedule import LocalSegment, is_due
 from barnabas.storage.remote.segments import RemoteSegment
 from barnabas.storage.segments import scan
@@ -25,6 +25,13 @@ if TYPE_CHECKING:
     from barnabas.storage.log.producer_snapshots import ProducerSnapshots
     from barnabas.storage.segments.segment import Segment
     from barnabas.storage.segments.transaction_index import AbortedTransaction
+
+_RANDOM_BYTES: Final = 8
+
+
+def new_name(resources: Resources, partition: Partition, offset: int) -> str:
+    """For one attempt to upload a segment or a page."""
+    return unique_name(offset, partition.leader_epoch, resources.context.rng.randbytes(_RANDOM_BYTES))
 
 
 def segments_after(log: PartitionLog, offset: int) -> list[tuple[Segment, int]]:

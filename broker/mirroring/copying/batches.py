@@ -7,6 +7,7 @@ from struct import Struct
 from typing import Final
 
 from barnabas.metadata.mirror_records import StopReason
+from barnabas.metadata.restored_topics import RESTORE_EPOCH_MARGIN
 from barnabas.protocol.records.batch import (
     CONTROL_FLAG,
     LOG_OVERHEAD,
@@ -86,6 +87,21 @@ def _checked(records: memoryview, position: int, magic: int, offset: int) -> Rec
     except CorruptRecords as error:
         raise CannotCopy(StopReason.UNREADABLE, offset, f"the source's batch at {offset} is damaged: {error}") from None
     return batch
+
+
+def check_restored(coming: RecordBatch, last_epoch: int | None, first_open: int | None) -> None:
+    """Raises CannotCopy if a restore by release 83a94840 has left a transaction without a marker before this batch.
+
+    A later marker of the same producer id would decide it in the copy. The leap of the epoch shows the restore.
+    """
+    if first_open is None or last_epoch is None:
+        return
+    if RESTORE_EPOCH_MARGIN <= coming.leader_epoch - last_epoch < 2 * RESTORE_EPOCH_MARGIN:
+        detail = (
+            f"the source was restored from a bucket without the marker of the transaction at {first_open}. Delete the"
+            f" copy, and copy the topic again once the source has no records before {coming.base_offset}"
+        )
+        raise CannotCopy(StopReason.UNREADABLE, coming.base_offset, detail)
 
 
 def has_gaps(batches: list[RecordBatch], end_offset: int) -> bool:

@@ -317,6 +317,8 @@ class PartitionCopy:
             taken = batches.next_slice(records, end, is_empty=replica_log.log_start_offset == end)
             if taken and replica_log.config.compact:
                 self._date_the_end(taken[0])
+            if taken:
+                batches.check_restored(taken[0], self.last_source_epoch, replica_log.producers.unstable.first_open)
             if not taken or not self._has_epoch(taken, records):
                 return 0
             if replica_log.config.compact:

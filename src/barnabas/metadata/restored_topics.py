@@ -15,6 +15,9 @@ RESTORE_SOURCE: Final = "barnabas.restore.source"
 """`<cluster id>/<topic id>` of the original. Only the command reads the value: a broker reads only its own topics."""
 RESTORE_LEADER_EPOCH: Final = "barnabas.restore.leader.epoch"
 """The first leader epoch of the partitions. Clients and followers need it to be above the epochs of all records."""
+RESTORE_EPOCH_MARGIN: Final = 10_000
+"""Clients ignore a leader whose epoch is below one that they have seen. The old cluster may have held elections that
+the bucket does not show."""
 RESTORE_SETTINGS: Final[tuple[str, ...]] = (RESTORE_SOURCE, RESTORE_LEADER_EPOCH)
 
 

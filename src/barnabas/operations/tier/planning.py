@@ -12,7 +12,12 @@ from barnabas.client.admin import BROKER, TOPIC, Admin, NewTopic, TopicDescripti
 from barnabas.client.arguments.nouns import setting_text, texts
 from barnabas.client.arguments.rules import instance_of, mapping, optional, text, whole
 from barnabas.client.errors import BrokerError
-from barnabas.metadata.restored_topics import RESTORE_LEADER_EPOCH, RESTORE_SETTINGS, RESTORE_SOURCE
+from barnabas.metadata.restored_topics import (
+    RESTORE_EPOCH_MARGIN,
+    RESTORE_LEADER_EPOCH,
+    RESTORE_SETTINGS,
+    RESTORE_SOURCE,
+)
 from barnabas.metadata.topic_configs import BrokerConfigs, effective_value
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.snapshot import is_gone
@@ -24,9 +29,6 @@ from barnabas.protocol.errors import WireError
 from barnabas.server.async_bucket import AsyncBucket
 from barnabas.storage.remote.names import cluster_folder
 
-_EPOCH_MARGIN: Final = 10_000
-"""Clients ignore a leader whose epoch is below one that they have seen. The old cluster may have held elections that
-the bucket does not show."""
 _NOT_RESTORED: Final = frozenset(
     {*RESTORE_SETTINGS, "leader.replication.throttled.replicas", "follower.replication.throttled.replicas"}
 )
@@ -52,7 +54,7 @@ class TopicRestore:
     @property
     def new_topic(self) -> NewTopic:
         """The topic as it is created: held back until the restore is finished."""
-        epoch = max(each.leader_epoch for each in self.source.partitions) + _EPOCH_MARGIN
+        epoch = max(each.leader_epoch for each in self.source.partitions) + RESTORE_EPOCH_MARGIN
         held_back = {RESTORE_SOURCE: self.source.folder, RESTORE_LEADER_EPOCH: str(epoch)}
         return NewTopic(self.name, len(self.source.partitions), self.replication_factor, {**self.settings, **held_back})
 

@@ -64,9 +64,11 @@ def test_a_healthy_cluster_gives_nothing() -> None:
 
 def test_partitions_without_a_leader() -> None:
     gone = partition(1, 2, leader=NO_LEADER, isr=[])
-    [found] = partitions.check(seen(topic("t", gone, partition(2, 3, 1), gone)))
+    [found] = partitions.check(seen(topic("t", gone, partition(2, 3, 1), gone), cluster=brokers(fenced=(1, 2))))
     assert str(found) == "error offline-partitions: topic t: 2 partitions without a leader: 0, 2"
     assert "start brokers 1, 2, which should have them" in found.advice
+    [lost] = partitions.check(seen(topic("t", gone)))
+    assert "elect-leaders --unclean --topic t" in lost.advice
 
 
 def test_partitions_with_too_few_replicas_in_sync() -> None:

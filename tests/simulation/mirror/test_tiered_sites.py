@@ -1,0 +1,122 @@
+"""A link meets a tiered topic whose end has moved."""
+
+from contextlib import nullcontext
+from unittest import mock
+
+import pytest
+
+from barnabas.client.admin import TOPIC, Admin
+from barnabas.client.producer import Producer
+from barnabas.metadata.mirror_records import StopReason
+from barnabas.operations.tier import restore
+from barnabas.operations.tier.planning import plan_restore
+from barnabas.operations.tier.verify import verify_bucket
+from barnabas.protocol.mirror_actions import TopicAction
+from tests.simulation.mirror.sites import PATIENCE, play, until_copied
+from tests.simulation.mirror.test_copies import PLACE, linked, stop_of, values, write
+from tests.simulation.scripted.script import until
+from tests.simulation.world.bucket import URL
+from tests.simulation.world.cluster import START_MS
+
+SETTINGS = {"barnabas.remote.storage.url": URL, "remote.log.manager.task.interval.ms": 500}
+TIERED = {"remote_storage_enable": "true", "local_retention_bytes": 1}
+
+
+def roll(site, name="t"):
+    for replica in site.replicas(name, 0):
+        replica.log.roll(START_MS)
+
+
+async def offloaded(site, name="t"):
+    def has_one_segment():
+        return all(len(each.log.segments) == 1 for each in site.replicas(name, 0))
+
+    await until(has_one_segment, PATIENCE, "closed segments stay on the disk")
+
+
+async def offload_all(site):
+    await site.admin(lambda admin: admin.alter_configs(TOPIC, {"t": {"local.retention.bytes": "0"}}))
+    await until(lambda: not any(each.log.size for each in site.replicas(*PLACE)), PATIENCE, "records stay on the disk")
+
+
+async def verify(site):
+    results = await verify_bucket(site.cluster.store.at("client-0"), (), deep=True)
+    assert results
+    assert [bad for each in results for bad in each.bad_objects] == []
+
+
+@pytest.mark.parametrize("brokers", [1, 3])
+def test_a_cut_in_the_bucket_keeps_all_before_it_without_the_other_site(brokers):
+    async def script(old, new):
+        await linked(old, new, b"a", b"b", **TIERED)
+        await new.make_writable(TopicAction.FAILOVER, ["t"])
+        await write(old, b"stray")
+        await offload_all(old)
+        await old.link_to(new)
+        for node in new.cluster.nodes:
+            await node.kill()
+        await old.order(TopicAction.ADOPT, {"t": {0: 2}})
+        await old.make_writable(TopicAction.FAILOVER, ["t"])
+        await write(old, b"c")
+        await offload_all(old)
+        assert await values(old) == {0: b"a", 1: b"b", 3: b"c"}
+        await verify(old)
+
+    play(1, script, brokers=brokers, settings=SETTINGS)
+
+
+@pytest.mark.parametrize("brokers", [1, 3])
+@pytest.mark.parametrize("is_cut_remote", [False, True])
+def test_a_transaction_across_a_cut_ends_as_at_the_new_site(brokers, is_cut_remote):
+    async def script(old, new):
+        await linked(old, new, b"a", **TIERED)
+        async with old.client() as client, Producer(client, transactional_id="p") as producer, producer.transaction():
+            await producer.send("t", b"first", timestamp=START_MS)
+            roll(old)
+            await producer.send("t", b"second", timestamp=START_MS)
+            await write(old, b"b")
+            await until(lambda: new.leader(*PLACE).high_watermark == 4, PATIENCE, "the copy is behind")
+            await new.make_writable(TopicAction.FAILOVER, ["t"])
+        await offloaded(old)
+        if is_cut_remote:
+            await offload_all(old)
+        await old.link_to(new)
+        await old.order(TopicAction.ADOPT, {"t": {0: 4}})
+        await until_copied(new, old, ["t"])
+        await offload_all(old)
+        assert await values(old) == await values(new) == {0: b"a", 3: b"b"}
+        await verify(old)
+
+    play(1, script, brokers=brokers, settings=SETTINGS)
+
+
+async def _left_open(bucket, folder, log):
+    return log, {}
+
+
+@pytest.mark.parametrize(("commits", "has_markers"), [(True, True), (False, True), (False, False)])
+def test_the_copy_of_a_restored_topic_shows_the_same_records_or_stops(commits, has_markers):
+    async def script(source, target):
+        await source.create("lost", **TIERED)
+        async with source.client() as client, Producer(client, transactional_id="p") as producer:
+            await producer.begin_transaction()
+            await producer.send("lost", b"cut", timestamp=START_MS)
+            roll(source, "lost")
+            await (producer.commit_transaction() if commits else producer.abort_transaction())
+            await offloaded(source, "lost")
+            bucket = source.cluster.store.at("client-0")
+            plans = await plan_restore(Admin(client), bucket, {"lost": "t"}, now_ms=START_MS)
+            with nullcontext() if has_markers else mock.patch.object(restore, "closed", _left_open):
+                await restore.execute_restore(Admin(client), bucket, plans)
+            async with producer.transaction():
+                await producer.send("t", b"new", timestamp=START_MS)
+        await verify(source)
+        await target.link_to(source)
+        await until(lambda: target.topic("t"), PATIENCE, "there is no copy")
+        if has_markers:
+            await until_copied(source, target, ["t"])
+            assert await values(target) == await values(source) == ({0: b"cut", 2: b"new"} if commits else {2: b"new"})
+        else:
+            assert await stop_of(target) == (StopReason.UNREADABLE, 1)
+
+    play(1, script, settings=SETTINGS)
