@@ -49,14 +49,14 @@ async def verify(site):
 def test_a_cut_in_the_bucket_keeps_all_before_it_without_the_other_site(brokers):
     async def script(old, new):
         await linked(old, new, b"a", b"b", **TIERED)
-        await new.make_writable(TopicAction.FAILOVER, ["t"])
+        await new.make_writable(TopicAction.FAIL_OVER, ["t"])
         await write(old, b"stray")
         await offload_all(old)
         await old.link_to(new)
         for node in new.cluster.nodes:
             await node.kill()
         await old.order(TopicAction.ADOPT, {"t": {0: 2}})
-        await old.make_writable(TopicAction.FAILOVER, ["t"])
+        await old.make_writable(TopicAction.FAIL_OVER, ["t"])
         await write(old, b"c")
         await offload_all(old)
         assert await values(old) == {0: b"a", 1: b"b", 3: b"c"}
@@ -76,7 +76,7 @@ def test_a_transaction_across_a_cut_ends_as_at_the_new_site(brokers, is_cut_remo
             await producer.send("t", b"second", timestamp=START_MS)
             await write(old, b"b")
             await until(lambda: new.leader(*PLACE).high_watermark == 4, PATIENCE, "the copy is behind")
-            await new.make_writable(TopicAction.FAILOVER, ["t"])
+            await new.make_writable(TopicAction.FAIL_OVER, ["t"])
         await offloaded(old)
         if is_cut_remote:
             await offload_all(old)

@@ -209,6 +209,7 @@ def test_field_numbers_never_change() -> None:
             "cancelled",
             "blank",
             "cuts",
+            "bucket",
         ],
         "PartitionChangeRecord": [
             "partition_id",
@@ -228,6 +229,7 @@ def test_field_numbers_never_change() -> None:
             "cancelled",
             "blank",
             "cuts",
+            "bucket",
         ],
         "Endpoint": ["name", "host", "port", "security_protocol"],
     }

@@ -1,4 +1,4 @@
-"""The empty file `<offset>.ordered-start` of a tiered log. Retention or a user has given up the records before it.
+"""The empty file `ordered-start-<offset>` of a tiered log. Retention or a user has given up the records before it.
 
 A log also starts later if its disk has lost files, or if a release without tiered storage has opened it. The bucket
 must not follow such a start. The file is durable before the start moves, so it tells the two apart.
@@ -7,11 +7,19 @@ must not follow such a start. The file is durable before the start moves, so it 
 from __future__ import annotations
 
 import errno
+from collections.abc import Iterable
 from typing import Final
 
 from barnabas.storage.disk.disk import Disk, StorageError
 
-ORDERED_START_SUFFIX: Final = ".ordered-start"
+_PREFIX: Final = "ordered-start-"
+"""Unlike the names of segments, so that it is not removed with them."""
+
+
+def ordered_start_in(names: Iterable[str]) -> int:
+    """The offset that a folder with these files has."""
+    numbers = (name.removeprefix(_PREFIX) for name in names if name.startswith(_PREFIX))
+    return max((int(each) for each in numbers if each.isdecimal()), default=0)
 
 
 class OrderedStart:
@@ -45,4 +53,4 @@ class OrderedStart:
                 raise
 
     def _path(self, offset: int) -> str:
-        return f"{self._directory}/{offset:020d}{ORDERED_START_SUFFIX}"
+        return f"{self._directory}/{_PREFIX}{offset}"

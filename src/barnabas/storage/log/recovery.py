@@ -19,7 +19,7 @@ from barnabas.storage.disk.disk import Disk
 from barnabas.storage.log import leader_epochs as epochs_file
 from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs
 from barnabas.storage.log.local_starts import LOCAL_START_SUFFIX, LocalStarts
-from barnabas.storage.log.ordered_start import ORDERED_START_SUFFIX
+from barnabas.storage.log.ordered_start import ordered_start_in
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.producer_snapshots import SNAPSHOT_SUFFIX, ProducerSnapshots, load_producers
 from barnabas.storage.log.segment_swap import finish_swaps
@@ -151,8 +151,7 @@ class _Opening:
             )
         starts = (int(name[:20]) for name in sizes if _is_numbered(name, LOCAL_START_SUFFIX))
         self.local_starts = LocalStarts(self.disk, self.directory, starts)
-        ordered = (int(name[:20]) for name in sizes if _is_numbered(name, ORDERED_START_SUFFIX))
-        self.ordered_start = max(ordered, default=0)
+        self.ordered_start = ordered_start_in(sizes)
         self._remove_what_left(bases)
         # Empty segments in the middle are left by failed rolls. The log starts with the first segment, even if it is
         # empty: Kafka's cleaner or a crash may have emptied it, and then the later segments cannot be used without it.
