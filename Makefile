@@ -21,7 +21,7 @@ KINDS := restored upgrades permissions clients streams connect sql journeys mirr
 PROOFS := $(addprefix proof-,lint tests rest pure-python simulations mutants fuzz interop hosts lowest newest)
 
 .PHONY: run demo help test test-long test-proofs interop hosts lint format check simulate mutants fuzz proofs
-.PHONY: bench docs messages recordings lock kubernetes-programs clean $(PROOFS) $(KINDS:%=simulate-%)
+.PHONY: bench docs messages recordings lock kubernetes-programs azurite clean $(PROOFS) $(KINDS:%=simulate-%)
 
 run: $(VENV)/installed ## start a cluster with its console; OPTIONS="--base-port 19092"
 	$(BIN)/barnabas dev --console $(OPTIONS)
@@ -84,7 +84,7 @@ proof-lint: lint docs ## lint, and the manual
 proof-tests: ## test and test-long, with ten times the inputs and longer kills
 	EXAMPLES=1000 SOAK=60 $(MAKE) test test-long
 
-proof-rest: ## test-proofs, with Apache Kafka itself in place of its recordings
+proof-rest: azurite ## test-proofs, with Apache Kafka itself in place of its recordings
 	SOAK=60 $(MAKE) test-proofs OPTIONS=--ask-kafka
 
 proof-pure-python: ## test and test-long without the compiled module
@@ -131,6 +131,10 @@ recordings: $(VENV)/installed-dev ## record Apache Kafka's answers to the compar
 lock: | $(VENV)/bin/python ## bring constraints.txt in line with pyproject.toml; OPTIONS=--upgrade
 	$(INSTALL) uv
 	$(RESOLVE) --universal --python-version 3.11 --output-file $(LOCK) $(OPTIONS)
+
+azurite: .barnabas/azurite/node_modules/azurite ## install an emulator of Azure Blob Storage for the proofs; needs npm
+.barnabas/azurite/node_modules/azurite:
+	npm install --silent --ignore-scripts --no-audit --no-fund --no-update-notifier --prefix .barnabas/azurite azurite@3.35.0
 
 kubernetes-programs: .barnabas/kubernetes/bin/kube-apiserver ## install a control plane for the operator's tests; needs micromamba
 .barnabas/kubernetes/bin/kube-apiserver:

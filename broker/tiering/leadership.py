@@ -151,6 +151,9 @@ class Leadership:
             changed = plan.head if writing is None else decisions.with_announced(plan.head, writing.keys)
             if self._must_swap(head, changed):
                 head, is_fresh = await self._swap(head, changed), True
+            elif not head.sequence and partition.log.config.remote_storage_enable:
+                await self._remote.bucket.check_writes()  # the first upload may be days away
+                self._check()
             has_deleted = await self._delete_doomed(head)
         if is_fresh:
             has_deleted |= await self._delete_expired(head)

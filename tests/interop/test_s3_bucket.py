@@ -10,7 +10,7 @@ from barnabas.storage.bucket.errors import Refused
 from barnabas.storage.bucket.location import BucketLocation
 from barnabas.storage.bucket.opening import open_bucket
 from barnabas.storage.disk.disk import StorageError
-from tests.support.bucket_contract import BrokenDisk, BucketContract, names
+from tests.support.bucket_contract import BrokenDisk, BucketContract, Bytes, names
 from tests.support.seaweedfs import KEY_ID
 
 
@@ -30,6 +30,13 @@ def test_more_objects_than_a_page_are_listed_and_deleted(bucket):
     assert names(all_objects(bucket, "a")) == names(bucket.objects("a", limit=2000)) == many
     bucket.delete(many[1:])
     assert names(bucket.objects("")) == many[:1]
+
+
+def test_an_upload_in_parts_works_with_checksums(seaweedfs):
+    bucket, data = open_bucket(seaweedfs.new_location({"checksum": "sha256"})), b"x" * (6 << 20)
+    bucket.put_file("a", Bytes(data), len(data))
+    bucket.copy("a", "b")
+    assert bucket.get("b").data == data
 
 
 def test_a_failed_upload_is_aborted(seaweedfs, bucket):

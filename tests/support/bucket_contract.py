@@ -88,6 +88,10 @@ class BucketContract:
         assert bucket.get_into("a", start, size, sink, 2) == len(part)
         assert sink.data == b".." + part
 
+    def test_the_check_of_writes_leaves_nothing_to_list(self, bucket):
+        bucket.check_writes()
+        assert (bucket.objects(""), bucket.folders("")) == ([], [])
+
     @pytest.mark.parametrize("size", [0, 1000, (17 << 20) + 5])
     def test_the_start_of_a_file_goes_up_and_comes_back(self, bucket, size):
         source, sink = Bytes(random.Random(size).randbytes(size + 7)), Bytes()

@@ -8,7 +8,7 @@ from collections import Counter
 import trio
 
 from barnabas.storage.bucket.bucket import PAGE, Listed, Stored, check_name, pieces_of
-from barnabas.storage.bucket.errors import Conflict, Missing, Unavailable
+from barnabas.storage.bucket.errors import Conflict, Missing, Refused, Unavailable
 
 
 class MemoryBucket:
@@ -35,6 +35,9 @@ class MemoryBucket:
                 raise Conflict(self.url, name)
             self.put(name, data)
             return self.get(name).version
+
+    def check_writes(self):
+        """Memory takes them all."""
 
     def get(self, name):
         data = self._content(name)
@@ -92,6 +95,7 @@ class FaultyBucket:
         """Seconds before each request is carried out. With `math.inf`, requests hang."""
         self.failing = None
         """A class of error, such as `Unavailable` or `Refused`, with which every request fails."""
+        self.fails_write_check = False
         self.requests = []
         """The method and the name of each request so far. For `delete`, the name is a tuple of names."""
         self._planned = []
@@ -126,6 +130,10 @@ class FaultyBucket:
 
     async def swap(self, name, data, version):
         return await self._request("swap", name, data, version)
+
+    async def check_writes(self):
+        if self.fails_write_check:
+            raise Refused(self.url, "", "the keys may only read")
 
     async def get(self, name):
         return await self._request("get", name)

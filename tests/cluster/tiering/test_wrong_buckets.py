@@ -36,6 +36,19 @@ async def test_a_leader_reads_the_head_again_before_it_deletes_segments_that_it_
         assert await tiered.read(0, 3) == list("abc")
 
 
+async def test_a_bucket_that_takes_no_writes_is_reported_before_the_first_upload(tmp_path):
+    async with tiered_cluster(tmp_path) as tiered:
+        tiered.buckets[1].fails_write_check = True
+        with capture_logs() as logs:
+            await tiered.create()
+            await tiered.write("a")
+            await until(lambda: bool(warnings(logs)))
+            assert "may only read" in warnings(logs)[0]
+            assert await tiered.read(0, 1) == ["a"]
+            tiered.buckets[1].fails_write_check = False
+            await until(lambda: any(line["event"] == "tiered storage works again" for line in logs))
+
+
 async def test_a_follower_reports_that_its_bucket_is_not_its_leaders(tmp_path):
     async with tiered_cluster(tmp_path, brokers=2) as tiered:
         await tiered.create(replicas=2)

@@ -148,6 +148,9 @@ class SimulatedBucket:
     async def swap(self, name, data, version):
         return await self._store.request(self._host, "swap", name, data, version)
 
+    async def check_writes(self):
+        """This store never takes reads while it refuses writes."""
+
     async def get(self, name):
         return await self._store.request(self._host, "get", name)
 

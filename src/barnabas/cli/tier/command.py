@@ -165,7 +165,8 @@ def _buckets(
     if target is None:
         target = with_admin(access, cluster_location)
         if source is not None and is_same_store(source, target):
-            target = BucketLocation(target.url, {**source.options, **target.options})
+            shared = {name: value for name, value in source.options.items() if name not in ("encryption", "kms.key.id")}
+            target = BucketLocation(target.url, {**shared, **target.options})
     source = source or target
     is_one = is_same_store(source, target) and source.path == target.path
     return (_opened(target), None) if is_one else (_opened(source), _opened(target))

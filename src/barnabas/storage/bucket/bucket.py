@@ -73,6 +73,10 @@ class Bucket(Protocol):
         """
         ...
 
+    def check_writes(self) -> None:
+        """Write an object that no listing shows, and remove it. After one success, this does nothing."""
+        ...
+
     def get(self, name: str) -> Stored:
         """Read the whole object, or raise `Missing`."""
         ...

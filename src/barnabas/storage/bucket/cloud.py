@@ -36,7 +36,7 @@ from barnabas.storage.bucket.bucket import (
 )
 from barnabas.storage.bucket.cloud_errors import OF_LIBRARY, Answer, is_panic, our_error
 from barnabas.storage.bucket.errors import BucketError, Conflict, Missing, Refused, Unavailable
-from barnabas.storage.bucket.location import OPTIONS, BucketLocation
+from barnabas.storage.bucket.location import BucketLocation
 
 T = TypeVar("T")
 _Store: TypeAlias = S3Store | GCSStore | AzureStore
@@ -64,6 +64,8 @@ class CloudBucket:
         self._location = location
         self._keeps_conditions = False
         self._testing = threading.Lock()
+        self._test_name = f"{OWN_FOLDER}/test-{os.urandom(8).hex()}"
+        """The same for each attempt, because a store that fails the test may not delete either."""
         self.url = location.url.rstrip("/")
 
     def put(self, name: str, data: bytes) -> None:
@@ -76,11 +78,14 @@ class CloudBucket:
 
     def swap(self, name: str, data: bytes, version: str | None) -> str:
         check_name(name)
+        self.check_writes()
+        return self._swap(name, data, version)
+
+    def check_writes(self) -> None:
         with self._testing:
             if not self._keeps_conditions:
                 self._test_conditions()
                 self._keeps_conditions = True
-        return self._swap(name, data, version)
 
     def get(self, name: str) -> Stored:
         def get() -> Stored:
@@ -108,6 +113,8 @@ class CloudBucket:
             previous = after
             for page in self._store.list(_prefix(folder), offset=after or None, chunk_size=min(limit, PAGE)):
                 for each in page:
+                    if self._location.scheme == "az" and previous == after and not _follows(each["path"], after):
+                        continue  # `startFrom` is a late addition to Azure's listing, and Azurite ignores it
                     if not _follows(each["path"], previous):
                         raise Refused(self.url, folder, "the store does not list objects in the order of their names")
                     previous = each["path"]
@@ -152,7 +159,7 @@ class CloudBucket:
 
     def _open(self, retries: int, silence: float) -> _Store:
         scheme, options = self._location.scheme, self._location.options
-        config = {OPTIONS[scheme][name]: value for name, value in options.items()} | self._config
+        config = self._location.library_options() | self._config
         if scheme == "s3" and "endpoint" in config:
             config["aws_endpoint_url_s3"] = config["endpoint"]  # or a variable of that name would win
         keys: dict[str, Any] = {}
@@ -228,8 +235,9 @@ class CloudBucket:
         return self._ask(name, put)
 
     def _test_conditions(self) -> None:
-        name = f"{OWN_FOLDER}/test-{os.urandom(8).hex()}"
-        first = self._swap(name, b"first", None)
+        name = self._test_name
+        written = self._ask(name, lambda: self._store_without_retries.put(name, b"first", use_multipart=False))
+        first = _version(written["e_tag"], written["version"])
         try:
             try:
                 self._swap(name, b"second", first)

@@ -17,8 +17,20 @@ OF_LIBRARY: Final = (exceptions.BaseError, FileNotFoundError, NotImplementedErro
 
 _STATUS: Final = re.compile(r"(?:status |\()code: ([0-9]{3})\b")
 """The second form is for a deletion in one of Azure's batches."""
-_CODE: Final = re.compile(r"<Code>([A-Za-z]{1,60})</Code>|\(code: ([A-Za-z]{1,60})\)")
-_NO_BUCKET: Final = ("NoSuchBucket", "ContainerNotFound")
+_CODE: Final = re.compile(r"<Code>((?:KMS\.)?[A-Za-z]{1,60})</Code>|\(code: ([A-Za-z]{1,60})\)")
+_LASTING: Final = (
+    ("NoSuchBucket|ContainerNotFound|ContainerBeingDeleted", "the bucket does not exist"),
+    ("ContainerDisabled|AccountIsDisabled", "the bucket is disabled"),
+    (
+        "BlobImmutableDueTo|RetentionPolicyNotMet|ObjectUnderActiveHold",
+        "a retention policy or a hold forbids replacing or deleting objects",
+    ),
+    ("LeaseIdMissing", "another program has a lease on the object"),
+    ("BlobArchived|InvalidObjectState", "the object is in an archive, and must be restored first"),
+    (r"KMS\.(?!Throttling)|CloudKms", "the store cannot use the key that encrypts the bucket"),
+)
+"""Codes whose status would suggest wrong keys, another writer, or a failure that passes."""
+_WANTS_CHECKSUM: Final = re.compile("Content-MD5|x-amz-checksum", re.IGNORECASE)
 _NO_OBJECT: Final = ("NoSuchKey", "BlobNotFound", "CannotVerifyCopySource")
 _WITHOUT_CODE: Final = re.compile("performing HEAD|delete request failed for key")
 _PASSING: Final = ("RequestTimeout", "IncompleteBody", "BadDigest", "InvalidPart", "NoSuchUpload")
@@ -56,11 +68,19 @@ def is_panic(error: BaseException) -> bool:
     return type(error).__name__ == "PanicException"
 
 
+def _lasting_reason(error: Exception, answer: Answer) -> str | None:
+    if answer.status == 400 and answer.code in ("InvalidRequest", "") and _WANTS_CHECKSUM.search(str(error)):
+        return (
+            "the store demands checksums, as Object Lock does. On brokers, set barnabas.remote.storage.checksum=sha256"
+        )
+    return next((reason for codes, reason in _LASTING if re.match(codes, answer.code)), None)
+
+
 def our_error(error: Exception, url: str, name: str, *, reads: bool) -> BucketError:
     """`reads`: the request needs the object to exist."""
     answer = Answer.of(error)
-    if answer.code in _NO_BUCKET:
-        return Refused(url, name, f"the bucket does not exist ({answer})")
+    if reason := _lasting_reason(error, answer):
+        return Refused(url, name, f"{reason} ({answer})")
     # A proxy that has lost its store answers 404 too, but without a code. Answers to HEAD and in batches have none.
     is_from_store = answer.code in _NO_OBJECT or _WITHOUT_CODE.search(str(error))
     if isinstance(error, FileNotFoundError) and reads and is_from_store:

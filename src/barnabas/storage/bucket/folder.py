@@ -41,6 +41,7 @@ class FolderBucket:
         self._root = os.path.abspath(path)
         self._own = os.path.join(self._root, OWN_FOLDER)
         self._seen = False
+        self._takes_writes = False
         self._next_sweep = 0.0
         self.url = f"file://{self._root}"
 
@@ -59,6 +60,11 @@ class FolderBucket:
                 self._rename(new, name)
             self._sync_above(name)
         return _version(data)
+
+    def check_writes(self) -> None:
+        if not self._takes_writes:
+            with self._request(""), self._new_file([b"test"]):
+                self._takes_writes = True
 
     def get(self, name: str) -> Stored:
         with self._request(name):

@@ -18,6 +18,10 @@ OPTIONS: Final[Mapping[str, Mapping[str, str]]] = {
         "secret.access.key": "secret_access_key",
         "session.token": "session_token",
         "metadata.endpoint": "metadata_endpoint",
+        "checksum": "checksum_algorithm",
+        "encryption": "aws_server_side_encryption",
+        "kms.key.id": "aws_sse_kms_key_id",
+        "addressing.style": "virtual_hosted_style_request",
     },
     "gs": {"endpoint": "base_url", "service.account.key": "service_account_key"},
     "az": {
@@ -30,6 +34,13 @@ OPTIONS: Final[Mapping[str, Mapping[str, str]]] = {
 """For each scheme, the options of its store, with their names in obstore."""
 OPTION_NAMES: Final = tuple(sorted({name for options in OPTIONS.values() for name in options}))
 
+_WITH_KMS: Final = ("aws:kms", "aws:kms:dsse")
+_CHOICES: Final = {
+    "checksum": ("sha256",),
+    "encryption": ("AES256", *_WITH_KMS),
+    "addressing.style": ("path", "virtual"),
+}
+_ADDRESS: Final = r"https?://(\[|[0-9.]+(:|/|$))"
 _BUCKET: Final = r"[A-Za-z0-9][A-Za-z0-9._-]*"
 _PREFIX: Final = r"(/(?!\.\.?(/|$))[A-Za-z0-9._=-]+)*/?"
 _ENDPOINT: Final = r"https?://([A-Za-z0-9._-]+|\[[0-9A-Fa-f:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._/-]*)?"
@@ -59,6 +70,7 @@ class BucketLocation:
     def __post_init__(self) -> None:
         self._check_url()
         self._check_options()
+        self._check_combinations()
 
     @property
     def scheme(self) -> str:
@@ -68,6 +80,16 @@ class BucketLocation:
     def path(self) -> str:
         """The folder, or the bucket's name followed by the prefix."""
         return unquote(self.url.partition("://")[2]).rstrip("/")
+
+    def library_options(self) -> dict[str, str]:
+        """The options as obstore takes them."""
+        options = dict(self.options)
+        if style := options.get("addressing.style"):
+            options["addressing.style"] = "true" if style == "virtual" else "false"
+            if style == "virtual" and "endpoint" in options:  # obstore adds the bucket only to Amazon's own hosts
+                bucket = self.path.partition("/")[0]
+                options["endpoint"] = options["endpoint"].rstrip("/").replace("://", f"://{bucket}.", 1)
+        return {OPTIONS[self.scheme][name]: value for name, value in options.items()}
 
     def check_installed(self) -> None:
         """Raises `LocationError` if the library for this store is missing."""
@@ -98,6 +120,15 @@ class BucketLocation:
                 raise LocationError(name, "must look like https://host:port, without a user, a password or a query")
             if name != "service.account.key" and not re.fullmatch(r"[!-~]+", value):
                 raise LocationError(name, "must be ASCII text without spaces")
+            if name in _CHOICES and value not in _CHOICES[name]:
+                raise LocationError(name, f"must be {' or '.join(_CHOICES[name])}")
+
+    def _check_combinations(self) -> None:
+        given = self.options
+        if "kms.key.id" in given and given.get("encryption") not in _WITH_KMS:
+            raise LocationError("kms.key.id", f"needs the encryption {' or '.join(_WITH_KMS)}")
+        if given.get("addressing.style") == "virtual" and re.match(_ADDRESS, given.get("endpoint", "")):
+            raise LocationError("addressing.style", "virtual needs an endpoint with a host name")
         for name, needed in (
             ("access.key.id", "secret.access.key"),
             ("secret.access.key", "access.key.id"),

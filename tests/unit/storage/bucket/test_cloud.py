@@ -5,16 +5,19 @@ does. It refuses the deletions of S3 and Azure, which must not keep a swap from 
 """
 
 import base64
+import hashlib
 import json
 import threading
 import traceback
+from datetime import timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
+import obstore
 import pytest
 
 from barnabas.storage.bucket import cloud
 from barnabas.storage.bucket.errors import Conflict, Missing, Refused, Unavailable
-from barnabas.storage.bucket.location import BucketLocation
+from barnabas.storage.bucket.location import BucketLocation, LocationError
 from barnabas.storage.bucket.opening import open_bucket
 
 SECRET = base64.b64encode(b"a secret of the test").decode()
@@ -35,7 +38,10 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def refuse(self, status, code):
-        self.answer(status, f"<Error><Code>{code}</Code><Message>You sent {SECRET}</Message></Error>".encode())
+        self.answer(
+            status,
+            f"<Error><Code>{code}</Code><Message>You sent {SECRET}, and no Content-MD5</Message></Error>".encode(),
+        )
 
     def do_GET(self):
         self.server.last_request = f"{self.path}\n{self.headers}"
@@ -50,6 +56,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_PUT(self):
         server, body = self.server, self.rfile.read(int(self.headers["Content-Length"]))
+        server.last_headers = self.headers
         status, code, carried_out = server.planned.pop(0) if server.planned else (200, "", True)
         current = server.objects.get(self.path, (b"", 0))[1]
         wanted = {
@@ -97,7 +104,7 @@ def server(monkeypatch):
         thread.join()
 
 
-def bucket_of(server, scheme="s3"):
+def bucket_of(server, scheme="s3", options=()):
     endpoint = f"http://127.0.0.1:{server.server_port}"
     account = {"gcs_base_url": endpoint, "disable_oauth": True, "client_email": "", "private_key": ""}
     keys = {
@@ -105,7 +112,7 @@ def bucket_of(server, scheme="s3"):
         "gs": {"service.account.key": json.dumps({**account, "private_key_id": ""})},
         "az": {"account.name": "account", "account.key": SECRET},
     }
-    return open_bucket(BucketLocation(f"{scheme}://records/p", {"endpoint": endpoint, **keys[scheme]}))
+    return open_bucket(BucketLocation(f"{scheme}://records/p", {"endpoint": endpoint, **keys[scheme], **dict(options)}))
 
 
 @pytest.mark.parametrize("scheme", ["s3", "gs", "az"])
@@ -165,6 +172,46 @@ def test_a_store_that_ignores_a_condition_gets_no_swap(server, header):
         with pytest.raises(Refused, match="ignores the conditions of writes"):
             bucket.swap("head", b"1", None)
     assert "/records/p/head" not in server.objects
+    assert len(server.objects) == 1
+
+
+@pytest.mark.parametrize(
+    ("scheme", "status", "code", "reason"),
+    [
+        ("s3", 403, "AccessDenied", "refuses the keys"),
+        ("s3", 400, "InvalidRequest", "checksum=sha256"),
+        ("s3", 400, "KMS.DisabledException", "the key that encrypts"),
+        ("gs", 403, "RetentionPolicyNotMet", "retention policy"),
+        ("az", 409, "BlobImmutableDueToPolicy", "retention policy"),
+        ("az", 412, "LeaseIdMissing", "has a lease"),
+    ],
+)
+def test_the_check_of_writes_says_what_an_operator_must_change(server, scheme, status, code, reason):
+    bucket = bucket_of(server, scheme)
+    server.planned += [(200, "", True), (status, code, False)]
+    with pytest.raises(Refused, match=reason):
+        bucket.check_writes()
+    bucket.check_writes()
+
+
+def test_writes_carry_the_checksum_and_the_encryption(server):
+    options = {"checksum": "sha256", "encryption": "aws:kms", "kms.key.id": "k", "addressing.style": "path"}
+    bucket_of(server, options=options).swap("head", b"1", None)
+    sent = server.last_headers
+    assert base64.b64decode(sent["x-amz-checksum-sha256"]) == hashlib.sha256(b"1").digest()
+    assert [sent[f"x-amz-server-side-encryption{each}"] for each in ("", "-aws-kms-key-id")] == ["aws:kms", "k"]
+
+
+def test_a_virtual_host_has_the_buckets_name(server):
+    bucket = bucket_of(server, options={"endpoint": "https://store.invalid:9000/", "addressing.style": "virtual"})
+    url = obstore.sign(bucket._store, "GET", "head", timedelta(minutes=1))  # this sends nothing
+    assert url.startswith("https://records.store.invalid:9000/p/head?")
+
+
+@pytest.mark.parametrize("option", [("checksum", "md5"), ("kms.key.id", "k"), ("addressing.style", "virtual")])
+def test_options_that_cannot_work_are_refused(server, option):
+    with pytest.raises(LocationError, match=option[0]):
+        bucket_of(server, options=[option])
 
 
 def test_a_listing_without_order_is_refused(server):
