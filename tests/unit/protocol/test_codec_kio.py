@@ -111,14 +111,14 @@ def to_kio(cls: type[Any], value: Any, version: int) -> Any:
     return cls(**arguments)
 
 
-OUR_OWN = {("EnvelopeRequest", "request_id")}
+OUR_OWN = {("EnvelopeRequest", "request_id"), ("ReadShareGroupStateRequest.PartitionData", "cuts")}
 """Tagged fields that Kafka does not have, and skips."""
 
 
 def present(value: Any, version: int) -> Iterator[tuple[str, str]]:
     for name, kind, versions, *_ in value.FIELDS:
-        if (type(value).__name__, name) in OUR_OWN:
-            setattr(value, name, ZERO_UUID)
+        if (type(value).__qualname__, name) in OUR_OWN:
+            setattr(value, name, getattr(type(value)(), name))
         elif versions[0] <= version <= versions[1]:
             yield name, kind
 
