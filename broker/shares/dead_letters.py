@@ -125,6 +125,7 @@ class DeadLetters:
             await self._create(name)
             raise WireError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{name} is being created")
         config = context.config_view.log_config(name)
+        max_bytes = min(config.max_message_bytes, config.segment_bytes)
         spans, records = await _next_part(share, spans, offset) if copies else (spans, None)
         build = partial(
             build_letters,
@@ -133,12 +134,14 @@ class DeadLetters:
             offset,
             records,
             copies=copies,
-            max_bytes=min(config.max_message_bytes, config.segment_bytes),
+            max_bytes=max_bytes,
             now_ms=context.environment.clock_ms(),
         )
         built: list[Letters] = []
         await context.threads(lambda: built.append(build()))
         letters, index = built[0], key.partition % len(topic.partitions)
+        if (size := len(letters.batch)) > max_bytes:
+            raise _NotAllowed(f"a letter needs max.message.bytes and segment.bytes of at least {size} in {name}")
         await self._produce(topic.partitions[index].leader, name, topic.id, index, letters.batch)
         self._statistics.dead_letters += letters.count
         if letters.without_copy:

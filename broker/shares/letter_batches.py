@@ -35,7 +35,7 @@ class Letters(msgspec.Struct):
     count: int
     end: int
     without_copy: list[int]
-    """Offsets whose key and value were wanted, but are gone, damaged, or too large for the topic."""
+    """Offsets whose key and value were wanted, but are gone or damaged."""
 
 
 def build_letters(
@@ -48,8 +48,9 @@ def build_letters(
     max_bytes: int,
     now_ms: int,
 ) -> Letters:
-    """Letters for the spans' offsets from `first` on, as many as fit. At least one. May wait for the disk.
+    """Letters for the spans' offsets from `first` on, as many as fit. At least one, even if it is too large.
 
+    May wait for the disk.
     `records` begins with the batch that has `first`. It is None if the log has no such records or none are wanted.
     """
     wanted = list(islice(_offsets(spans, first), _MOST_LETTERS))
@@ -63,7 +64,7 @@ def build_letters(
         fits = builder.size + size + copy_size <= max_bytes
         if builder.count and (offset >= read_to or not fits):
             break
-        if original is not None and fits:
+        if original is not None:
             builder.append(now_ms, original.key, original.value, headers)
         else:
             builder.append(now_ms, None, None, headers)

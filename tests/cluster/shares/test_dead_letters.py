@@ -50,7 +50,7 @@ async def test_a_letter_says_where_the_record_is_and_why_it_failed(tmp_path):
         assert [value for _, value in second.headers[-2:]] == [b"2", b"Offset delivery count exceeded the threshold."]
 
 
-async def test_copies_fill_several_batches_and_one_that_is_too_large_is_left_out(tmp_path):
+async def test_copies_fill_several_batches_and_one_that_is_too_large_waits(tmp_path):
     async with new_queue(tmp_path) as queue:
         await queue.cluster.create_topic("dlq.jobs", 1, 1, max_message_bytes="500000", **OPT_IN)
         await queue.configure(
@@ -62,8 +62,14 @@ async def test_copies_fill_several_batches_and_one_that_is_too_large_is_left_out
         a = await queue.member("a")
         await a.fetch()
         await a.acknowledge((0, 7, REJECT))
+        await until(lambda: "at least 600" in str(queue.shares().dead_letters.obstacles.values()))
+        await queue.configure(TOPIC, "dlq.jobs", max_message_bytes=700_000)
         await passed(queue, 8)
-        assert [each.value for each in letters(queue)] == [*[b"%d" % n * 200_000 for n in range(3)] * 2, None, b"0"]
+        assert [each.value for each in letters(queue)] == [
+            *[b"%d" % n * 200_000 for n in range(3)] * 2,
+            b"0" * 600_000,
+            b"0",
+        ]
 
 
 @pytest.mark.parametrize(("name", "configs"), [("dlq.jobs", {}), ("other", OPT_IN), ("dlq.missing", None)])

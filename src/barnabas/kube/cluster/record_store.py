@@ -41,8 +41,8 @@ class RecordStore:
         if before is None or not is_running:
             claims = await context.api.list(VOLUME_CLAIM, kafka.namespace, names.labels(kafka.name))
             _check_staying(kafka, claims)
-            claims = await adoption.own_claims(context, kafka, pools, before, claims)
-            before = _inherited(kafka, before, claims)
+            own = await adoption.own_claims(context, kafka, pools, before, claims)
+            before = _inherited(kafka, before, own)
         self = cls(context, Layout(*kafka.key, kafka.owner_reference, context.image, before), stored)
         try:
             layout = accept(self.layout, kafka, pools)
