@@ -8,8 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from barnabas.broker.share_state.wire import calls_in, request_for
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.records import RemoveTopicRecord
+from barnabas.protocol import codec
 from barnabas.protocol.errors import ErrorCode
 from barnabas.replicated.records import SHARE_STATES
 from barnabas.replicated.share_state.batches import combine, joined, merge_into
@@ -230,3 +232,13 @@ def test_a_key_is_written_as_kafka_does():
     key = ShareKey("a:b", bytes(15) + b"\1", 12)
     assert str(key) == "a:b:AAAAAAAAAAAAAAAAAAAAAQ:12"
     assert ShareKey.parse(str(key)) == key
+
+
+def test_a_cut_from_another_broker_drops_only_the_older_state_beyond_it(coordinator):
+    request = request_for([Read(KEY, 2, ((2, 6),))])
+    [read] = calls_in(codec.decode(type(request), 0, codec.encode(request, 0))[0])
+    coordinator.write(2, StateBatch(4, 7, ACKNOWLEDGED, 1), StateBatch(9, 9, ACKNOWLEDGED, 1))
+    assert coordinator.ask(read) == ShareState(1, 2, (StateBatch(4, 5, ACKNOWLEDGED, 1),))
+    coordinator.write(8, leader_epoch=2)
+    coordinator.load()
+    assert coordinator.ask(read) == ShareState(1, 8, ())
