@@ -9,7 +9,6 @@ from barnabas.kube.cluster.spec import KAFKA
 from tests.support.kube.shop import restored
 from tests.unit.kube.cluster.test_reconciler import shop_with
 
-pytestmark = pytest.mark.usefixtures("autojump_clock")
 CLAIM, OTHER_ID, BUCKET = "data-shop-kafka-0", "bDC8Gy2QRtynCQ3fi7bZ3g", "barnabas.remote.storage.url"
 
 
@@ -40,7 +39,7 @@ def unmark(shop):
 
 
 @pytest.mark.parametrize("is_marked", [True, False])
-async def test_a_copy_starts_only_when_adopted_and_with_another_ca(is_marked):
+async def test_a_copy_starts_only_when_adopted_and_with_another_ca(autojump_clock, is_marked):
     async with shop_with() as shop:
         await shop.found()
         original = shop.uids(), trust(shop, "ns")
@@ -57,7 +56,7 @@ async def test_a_copy_starts_only_when_adopted_and_with_another_ca(is_marked):
         assert shop.get(VOLUME_CLAIM, CLAIM)["metadata"]["annotations"][names.NAMESPACE] == "ns"
 
 
-async def test_a_copy_shares_neither_a_bucket_nor_a_ca():
+async def test_a_copy_shares_neither_a_bucket_nor_a_ca(autojump_clock):
     async with shop_with(config={BUCKET: "s3://a"}) as shop:
         await shop.found()
         assert "Copy the bucket" in await change_copy(shop, {AS_COPY: f"drill/{copy(shop)}"})
@@ -67,7 +66,7 @@ async def test_a_copy_shares_neither_a_bucket_nor_a_ca():
         assert pod(shop)
 
 
-async def test_a_cluster_moves_with_its_ca_once_the_original_is_gone():
+async def test_a_cluster_moves_with_its_ca_once_the_original_is_gone(autojump_clock):
     async with shop_with() as shop:
         await shop.found()
         id = copy(shop, POD)
@@ -81,7 +80,7 @@ async def test_a_cluster_moves_with_its_ca_once_the_original_is_gone():
         assert trust(shop, "drill") == trust(shop, "ns")
 
 
-async def test_a_pod_finds_its_settings_only_in_its_own_namespace():
+async def test_a_pod_finds_its_settings_only_in_its_own_namespace(autojump_clock):
     async with shop_with() as shop:
         await shop.found()
         [first] = pod(shop, "ns")["spec"]["initContainers"]
@@ -90,7 +89,7 @@ async def test_a_pod_finds_its_settings_only_in_its_own_namespace():
         assert [first["command"][-1].replace(f"$({name})", each) in files for each in ("ns", "drill")] == [True, False]
 
 
-async def test_a_running_cluster_starts_no_node_on_a_claim_from_elsewhere():
+async def test_a_running_cluster_starts_no_node_on_a_claim_from_elsewhere(autojump_clock):
     async with shop_with() as shop:
         await shop.found()
         shop.delete_all(POD)
@@ -98,7 +97,7 @@ async def test_a_running_cluster_starts_no_node_on_a_claim_from_elsewhere():
         assert ("comes from the namespace far" in shop.condition(), shop.uids()) == (True, set())
 
 
-async def test_retained_volumes_return_and_a_mistyped_id_can_be_corrected():
+async def test_retained_volumes_return_and_a_mistyped_id_can_be_corrected(autojump_clock):
     async with shop_with() as shop:
         id, claim = shop.settings()["barnabas.cluster.id"], shop.get(VOLUME_CLAIM, CLAIM)
         shop.delete_all(KAFKA.type)
