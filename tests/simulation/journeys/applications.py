@@ -124,6 +124,11 @@ class Applications:
         places = self.jobs if group == QUEUE else self.places
         return [(place, each) for place in places for each in self._ledger.unread(group, place)]
 
+    async def drain_all(self, site):
+        async with trio.open_nursery() as nursery:
+            for group in self.groups:
+                nursery.start_soon(self.drain, site, group)
+
     async def drain(self, site, group):
         with trio.move_on_after(PATIENCE):
             await self.read(site, group, lambda: not self.unread(group))

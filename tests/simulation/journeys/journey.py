@@ -82,18 +82,24 @@ class Journey:
         self.ledger = Ledger()
         self.apps = Applications(plan, self.ledger, random.Random(f"{seed}/applications"))
         self.sites = []
-        self.home = None
-        """The site of the applications."""
+        self.homes = []
+        """The sites at which the applications have run, the present one last."""
         self.copy = None
         """The site whose link copies from `home`."""
-        self.former = None
-        """The site that was `home` before a promotion or a failover."""
         self.true_stops = set()
         """The reasons that the link has had to stop."""
         self._seed, self._nursery, self._trace = seed, nursery, trace
 
     def note(self, what):
         self._trace.note("operator", str(what))
+
+    def move_to(self, site):
+        self.homes.append(site)
+        self.copy = None
+
+    @property
+    def home(self):
+        return self.homes[-1]
 
     @property
     def has_queue(self):

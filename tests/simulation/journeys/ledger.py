@@ -38,6 +38,12 @@ class Ledger:
         self._deleted = set()
         self._read = defaultdict(set)
 
+    def for_strays(self):
+        """For clients that stay behind after a failover. Nothing is promised to them, but what they read is read."""
+        other = Ledger()
+        other._read = self._read
+        return other
+
     def promised(self, place):
         entries = (each for offset, each in sorted(self._entries[place].items()) if offset >= self._starts[place])
         return [each for each in entries if (place, each) not in self._deleted]

@@ -15,7 +15,7 @@ from barnabas.protocol.mirror_actions import TopicAction
 from barnabas.storage.producers.seal import SEAL_PRODUCER_ID
 from tests.simulation.journeys.applications import POISON, QUEUE
 from tests.simulation.journeys.journey import NotFinalised, is_stable, until
-from tests.simulation.journeys.ledger import JOBS, Ledger
+from tests.simulation.journeys.ledger import JOBS
 from tests.simulation.journeys.upgrades import finalise
 from tests.simulation.mirror.sites import LINK, until_copied
 from tests.simulation.world.cluster import Violation
@@ -89,9 +89,12 @@ async def promote(journey):
     """It names no loss, so the promise stays whole. The queue may move before its dead-letter topic."""
     home, copy = journey.home, journey.copy
 
+    has_read_there = copy in journey.homes
+    options = {"quiet": 0.5, "wait": 10, "moved": journey.apps.groups if has_read_there else ()}
+
     async def run(*topics):
         await journey.command(
-            copy, "mirror promote", lambda admin: ending.promote(admin.cluster, LINK, topics, quiet=0.5, wait=10)
+            copy, "mirror promote", lambda admin: ending.promote(admin.cluster, LINK, topics, **options)
         )
 
     await alter(journey, paused=True)
@@ -110,7 +113,7 @@ async def promote(journey):
             await run()
             await _check_sealed(journey)
         nursery.cancel_scope.cancel()
-    journey.home, journey.copy, journey.former = copy, None, home
+    journey.move_to(copy)
 
 
 async def _promote_while_behind(journey):
@@ -138,8 +141,8 @@ async def fail_over(journey):
         journey.ledger.lose(place, end)
     await _check_sealed(journey)
     if rng.random() < 0.5:
-        await journey.apps.with_ledger(Ledger()).work(home)
-    journey.home, journey.copy, journey.former = copy, None, home
+        await journey.apps.with_ledger(journey.ledger.for_strays()).work(home)
+    journey.move_to(copy)
 
 
 async def _check_sealed(journey):
@@ -155,7 +158,7 @@ async def _check_sealed(journey):
 
 async def reverse(journey):
     """The line fails as the old site becomes a copy, so that it cannot fetch again what it should have kept."""
-    home, old, kept = journey.home, journey.former, {}
+    home, old, kept = journey.home, journey.homes[-2], {}
     await journey.settle(old)
     for place in old.places(journey.topics):
         await until(lambda place=place: is_stable(old, place), f"{place} has an open transaction at {old}")
@@ -189,7 +192,7 @@ async def reverse(journey):
         except NotFinalised:
             await finalise(journey)
             await journey.command(old, "mirror reverse", run)
-    journey.copy, journey.former = old, None
+    journey.copy = old
     if journey.has_queue:
         await journey.configure_queue(old)
 

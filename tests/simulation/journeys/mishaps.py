@@ -11,6 +11,7 @@ from barnabas.client.errors import ClientError
 from barnabas.operations.errors import OperationError
 from barnabas.operations.tier.planning import plan_restore
 from barnabas.operations.tier.restore import execute_restore
+from barnabas.operations.transactions import search_hanging
 from barnabas.storage.remote.documents import decode
 from barnabas.storage.remote.head import Head
 from barnabas.storage.remote.names import HEAD, partition_folder
@@ -22,6 +23,7 @@ from tests.simulation.scripted.controllers.restored import copy_of
 from tests.simulation.world.bucket import URL, SimulatedStore
 
 _FIRST = (JOBS, 0)
+_TYPO = f"{URL}-typo"
 
 
 def _uploaded(site, place):
@@ -42,11 +44,15 @@ async def lose_disk(journey, *, is_old=False, is_alone=False, has_wrong_url=Fals
     state = site.topic(JOBS).partitions[0]
     node = site.cluster.brokers[state.leader - 1]
     stale = [site.cluster.brokers[each - 1] for each in state.replicas if each != node.id and is_alone]
-    earlier = {place: site.leader(*place).last_stable_offset for place in journey.places}
-    backup = {path: copy_of(platter) for path, platter in node.platters.items()} if is_old else {}
-    for each in stale:
-        await each.stop()
-    await journey.apps.work(journey.home)
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(journey.apps.work, journey.home)
+        await trio.sleep(rng.choice([0, rng.uniform(0, 0.6)]))
+        earlier = {place: site.leader(*place).last_stable_offset for place in journey.places}
+        backup = {path: copy_of(platter) for path, platter in node.platters.items()} if is_old else {}
+        for each in stale:
+            await each.stop()
+    if rng.random() < 0.5:
+        await journey.apps.drain_all(journey.home)
     await trio.sleep(rng.uniform(0, 1.5))
     journey.note(f"{node} loses its disk")
     await node.kill()
@@ -68,6 +74,16 @@ async def lose_disk(journey, *, is_old=False, is_alone=False, has_wrong_url=Fals
     await _elect(journey, site)
     if journey.has_queue and site is journey.home and journey.plan.brokers == 1 and not is_old:
         await journey.start_queue()  # its position was on that disk alone
+    if site is journey.home:
+        await journey.apps.write(site)
+        await journey.command(site, "transaction abort", _abort_hanging)
+
+
+async def _abort_hanging(admin):
+    """A transaction hangs if the last copy of its marker is gone."""
+    hanging, _ = await search_hanging(admin, {}, None, older_than_ms=0, now_ms=now_ms())
+    for each in hanging:
+        await admin.abort_transaction(each.partition, each.producer)
 
 
 async def wrong_url(journey):
@@ -84,8 +100,8 @@ async def wrong_url(journey):
 async def _run_with_wrong_url(journey, site, node):
     cluster = site.cluster
     journey.note(f"{node} gets a wrong URL")
-    node.configure({"barnabas.remote.storage.url": f"{URL}-typo"})
-    node.store = SimulatedStore(-cluster.seed, cluster.nursery, cluster.trace.note, now_ms)
+    node.configure({"barnabas.remote.storage.url": _TYPO})
+    node.store = SimulatedStore(-cluster.seed, cluster.nursery, cluster.trace.note, now_ms, _TYPO)
     node.start()
     await _elect(journey, site)
     with trio.move_on_after(3), suppress(ClientError):
@@ -96,7 +112,17 @@ async def _run_with_wrong_url(journey, site, node):
     await node.stop()
     journey.note(f"{node} gets the right URL")
     node.configure({"barnabas.remote.storage.url": URL})
+    _bring_back(node.store.objects, cluster.store.objects)
     node.store = None
+
+
+def _bring_back(wrong, right):
+    """A partition's first upload cannot know a wrong bucket. `tier status` then asks for its objects."""
+    heads = (name for name in wrong.contents if name.endswith(f"/{HEAD}") and name not in right.contents)
+    folders = tuple(name.removesuffix(HEAD) for name in heads)
+    for name, data in wrong.contents.items():
+        if name.startswith(folders):
+            right.put(name, data)
 
 
 async def _elect(journey, site):
@@ -135,7 +161,7 @@ async def restore(journey):
     store.moods.clear()
     for place in journey.places:
         journey.ledger.lose(place, _uploaded(old, place))
-    journey.home, journey.former = journey.new_site(), None
+    journey.move_to(journey.new_site())
     await journey.settle(journey.home)
 
     async def run(admin):

@@ -84,7 +84,7 @@ def run_journey(seed, plan, trace=None):
 
 async def _travel(journey, done):
     plan = journey.plan
-    journey.home = journey.new_site(plan.release)
+    journey.move_to(journey.new_site(plan.release))
     if plan.has_invariants:
         journey.home.cluster.nursery.start_soon(Invariants(journey.home.cluster).watch, lambda: None)
     await journey.settle(journey.home)
@@ -105,9 +105,7 @@ async def _travel(journey, done):
     done.append("the end")
     await journey.apps.work(journey.home)
     await journey.audit()
-    async with trio.open_nursery() as nursery:
-        for group in journey.apps.groups:
-            nursery.start_soon(journey.apps.drain, journey.home, group)
+    await journey.apps.drain_all(journey.home)
     if journey.has_queue:
         await _check_letters(journey)
     journey.counts["promised records"] += sum(len(journey.ledger.promised(place)) for place in journey.places)

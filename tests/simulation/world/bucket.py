@@ -52,8 +52,8 @@ def _ignore(*_):
 class SimulatedStore:
     """The objects, which outlive every node. `objects` is the blocking bucket behind it."""
 
-    def __init__(self, seed, nursery, note, clock_ms):
-        self.objects = MemoryBucket(URL, clock_ms)
+    def __init__(self, seed, nursery, note, clock_ms, url=URL):
+        self.objects = MemoryBucket(url, clock_ms)
         self.counts = Counter()
         self.moods = {}
         """Of `MOODS`, by the host that meets it. The key "" stands for all hosts."""
@@ -133,10 +133,8 @@ class SimulatedStore:
 class SimulatedBucket:
     """The store as one host reaches it."""
 
-    url = URL
-
     def __init__(self, store, host):
-        self._store, self._host = store, host
+        self.url, self._store, self._host = store.objects.url, store, host
 
     async def put(self, name, data):
         await self._store.request(self._host, "put", name, bytes(data))
