@@ -17,7 +17,6 @@ from barnabas.controller.mirroring.links import link_named
 from barnabas.controller.partitions.topics import check_count
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
-from barnabas.metadata.features import Release
 from barnabas.metadata.log_cuts import with_cut
 from barnabas.metadata.mirror_records import (
     MirrorLinkRecord,
@@ -110,7 +109,7 @@ def _promote(state: ControllerState, link: MirrorLinkRecord, topic: Topic) -> It
 def _fail_over(state: ControllerState, link: MirrorLinkRecord, topic: Topic) -> Iterator[MetadataRecord]:
     mirrored = _mirrored(state, link, topic)
     if mirrored.state in (MirrorState.COPYING, MirrorState.PROMOTING):
-        if state.image.features.has_release(Release.FOURTH):
+        if state.notes_cuts:
             yield from _cuts_of_refilled(state, topic)
         yield replace(mirrored, state=MirrorState.FAILING_OVER)
 
@@ -168,7 +167,7 @@ def _cut(
 ) -> Iterator[MetadataRecord]:
     partition = topic.partitions[record.partition_id]
     epoch = partition.leader_epoch + 1
-    moves_groups = replaces_records and state.image.features.has_release(Release.FOURTH)
+    moves_groups = replaces_records and state.notes_cuts
     cuts = with_cut(partition.cuts, epoch, offset) if moves_groups else None
     yield replace(record, cut_offset=offset, cut_epoch=epoch)
     yield PartitionChangeRecord(topic_id=topic.id, partition_id=record.partition_id, leader=partition.leader, cuts=cuts)

@@ -12,7 +12,6 @@ from barnabas.controller.partitions.partition_change import Election, Rules, cha
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.configs import ConfigsImage
-from barnabas.metadata.features import Release
 from barnabas.metadata.records import NO_LEADER, MetadataRecord, PartitionChangeRecord
 from barnabas.metadata.topics import PartitionImage
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -55,8 +54,7 @@ def rules_for(
 
     if election is None:
         election = Election.UNCLEAN if settings.unclean_elections else Election.ONLINE
-    features = state.image.features
-    return Rules(may_lead, settings.min_isr, features.elr_enabled, election, features.has_release(Release.FOURTH))
+    return Rules(may_lead, settings.min_isr, state.image.features.elr_enabled, election, state.notes_cuts)
 
 
 def changes_without(

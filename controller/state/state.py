@@ -14,6 +14,7 @@ from barnabas.controller.state.broker_loads import BrokerLoads
 from barnabas.controller.state.broker_sessions import Heartbeats
 from barnabas.metadata.cluster import BrokerRegistration
 from barnabas.metadata.configs import ConfigsImage
+from barnabas.metadata.features import BARNABAS_VERSION, Release
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.placement.new_partitions import Randomness
 from barnabas.metadata.records import DIRECTORY_LOST
@@ -92,6 +93,16 @@ class ControllerState:
         if not self.image.features.is_upgraded:
             text = f"The current metadata.version does not support {what}: run barnabas features upgrade"
             raise WireError(ErrorCode.UNSUPPORTED_VERSION, text)
+
+    @property
+    def notes_cuts(self) -> bool:
+        """Whether all brokers date the positions that they store (`metadata/log_cuts.py`).
+
+        This does not wait for `features upgrade`. Earlier releases skip the fields, so at worst a group repeats records
+        after a rollback.
+        """
+        brokers = self.image.cluster.brokers.values()
+        return self.image.features.has_release(Release.FOURTH) or all(BARNABAS_VERSION in b.features for b in brokers)
 
     def may_lead(self, partition: PartitionImage, broker_id: int) -> bool:
         """Whether the broker can serve the partition: it is active, and the directory of its replica works."""

@@ -214,20 +214,33 @@ class Journey:
                         await execute_trim(Admin(client), [trim])
 
     @asynccontextmanager
-    async def troubled(self, site):
+    async def troubled(self, site, pause=1.5):
         """Faults that may cost no acknowledged record. Yields their nemesis."""
         plan, loss = self.plan, self.rng.choice(list(Loss))
-        faults = schedule.Plan(plan.faults, 1.5, 1.0, synced=plan.has("synced"), lonely=plan.min_isr == 1, loss=loss)
+        faults = schedule.Plan(plan.faults, pause, 1.0, synced=plan.has("synced"), lonely=plan.min_isr == 1, loss=loss)
         site.cluster.seed += 1 << 32  # or each stretch would get the same faults
         nemesis = schedule.Nemesis(site.cluster, faults)
         self._nursery.start_soon(nemesis.run)
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(trouble_bucket, site.cluster, MOODS if plan.has("tiers") else (), 2.0, 1.0)
+            nursery.start_soon(trouble_bucket, site.cluster, MOODS if plan.has("tiers") else (), pause, 1.0)
             yield nemesis
             nursery.cancel_scope.cancel()
         await nemesis.heal()
         await nemesis.repair()
         self.counts["faults"] += nemesis.faults
+
+    @asynccontextmanager
+    async def perhaps_shaken(self, site):
+        """In some runs, a burst of faults hits the beginning of the block."""
+
+        async def shake():
+            async with self.troubled(site, pause=0.3):
+                await trio.sleep(1.2)
+
+        async with trio.open_nursery() as nursery:
+            if self.rng.random() < 0.35:
+                nursery.start_soon(shake)
+            yield
 
     async def settle(self, site):
         await until(site.cluster.is_ready, f"{site} is not ready")

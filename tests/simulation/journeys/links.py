@@ -62,7 +62,7 @@ async def tend(journey):
         nursery.cancel_scope.cancel()
     await journey.command(copy, "sync", lambda admin: sync(admin.cluster, LINK))
     for place in journey.places:
-        journey.ledger.check(f"the copy {copy}", place, await journey.entries(copy, place))
+        journey.ledger.check("the copy", place, await journey.entries(copy, place))
 
 
 async def _recover(journey):
@@ -110,7 +110,8 @@ async def promote(journey):
         else:
             if journey.rng.random() < 0.3:
                 await _promote_while_behind(journey)
-            await run()
+            async with journey.perhaps_shaken(journey.rng.choice([home, copy])):
+                await run()
             await _check_sealed(journey)
         nursery.cancel_scope.cancel()
     journey.move_to(copy)
@@ -135,7 +136,7 @@ async def fail_over(journey):
             await trio.sleep(rng.uniform(0, 1))
             await journey.settle(copy)
             ends = {place: copy.leader(*place).last_stable_offset for place in journey.places}
-            async with journey.troubled(copy) if rng.random() < 0.3 else nullcontext():
+            async with journey.perhaps_shaken(copy):
                 await journey.command(copy, "mirror failover", lambda admin: ending.fail_over(admin.cluster, LINK))
     for place, end in ends.items():
         journey.ledger.lose(place, end)
@@ -184,8 +185,9 @@ async def reverse(journey):
                 if lost := sorted(due.difference(found)):
                     raise Violation(f"the reversal has deleted {len(lost)} records that it did not name: {lost[0]}")
 
-    async with trio.open_nursery() as nursery:
-        if journey.rng.random() < 0.6:
+    is_cut = journey.rng.random() < 0.5
+    async with trio.open_nursery() as nursery, nullcontext() if is_cut else journey.perhaps_shaken(old):
+        if is_cut:
             nursery.start_soon(check_kept)
         try:
             await journey.command(old, "mirror reverse", run)

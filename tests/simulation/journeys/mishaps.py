@@ -71,6 +71,8 @@ async def lose_disk(journey, *, is_old=False, is_alone=False, has_wrong_url=Fals
         await _run_with_wrong_url(journey, site, node)
     for each in (*stale, node):
         each.start()
+    async with journey.perhaps_shaken(site):
+        await _elect(journey, site)
     await _elect(journey, site)
     if journey.has_queue and site is journey.home and journey.plan.brokers == 1 and not is_old:
         await journey.start_queue()  # its position was on that disk alone
@@ -88,7 +90,7 @@ async def _abort_hanging(admin):
 
 async def wrong_url(journey):
     if journey.rng.random() < 0.6:
-        await lose_disk(journey, has_wrong_url=True)
+        await lose_disk(journey, is_old=journey.rng.random() < 0.3, has_wrong_url=True)
         return
     site = journey.home
     node = site.cluster.brokers[site.topic(JOBS).partitions[0].leader - 1]
@@ -173,7 +175,8 @@ async def restore(journey):
 
     with trio.move_on_after(journey.rng.uniform(0, 0.5)):
         await journey.command(journey.home, "tier restore, interrupted", run)
-    await journey.command(journey.home, "tier restore", run)
+    async with journey.perhaps_shaken(journey.home):
+        await journey.command(journey.home, "tier restore", run)
     await journey.create_topics(journey.topics)
     if journey.has_queue:
         await journey.start_queue()

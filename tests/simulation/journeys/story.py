@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from contextlib import nullcontext
 from functools import partial
+from itertools import zip_longest
 
 import trio
 
@@ -91,7 +92,7 @@ async def _travel(journey, done):
     await journey.create_topics(journey.topics)
     if plan.release not in OLDER_COMMITS:
         await journey.use_features()
-    for step in plan.steps:
+    for step, following in zip_longest(plan.steps, plan.steps[1:]):
         await journey.apps.work(journey.home)
         if journey.rng.random() < 0.4:
             await journey.trim()
@@ -99,7 +100,7 @@ async def _travel(journey, done):
         done.append(step)
         await STEPS[step](journey)
         await journey.audit()
-        if journey.copy:
+        if journey.copy and not (following == "promote" and journey.rng.random() < 0.5):
             await links.tend(journey)
     journey.counts.update(done)
     done.append("the end")

@@ -11,7 +11,7 @@ from barnabas.client.errors import ClientError
 from barnabas.metadata.features import NEW_CLUSTER_LEVELS
 from barnabas.operations.features import upgrade_features
 from tests.simulation.faults import restarts
-from tests.simulation.journeys.journey import until
+from tests.simulation.journeys.journey import NotFinalised, until
 from tests.simulation.world.cluster import Violation
 from tests.support.releases.previous_release import FIRST_COMMIT
 
@@ -23,6 +23,8 @@ async def upgrade(journey):
     site = journey.sites[0]
     await _roll(journey, site.cluster.nodes, site.cluster.releases[1], is_hasty=True)
     await journey.settle(site)
+    if journey.plan.release == FIRST_COMMIT:
+        await _check_no_quotas(journey, site)
     await journey.use_features()
 
 
@@ -56,7 +58,7 @@ async def _roll(journey, nodes, release, *, is_hasty=False):
     async with journey.troubled(site) as nemesis, load:
         for node in rng.sample(nodes, len(nodes)):
             if is_hasty and rng.random() < 0.5:
-                await _check_refused(journey, site)
+                await _check_refused(site)
             await until(lambda node=node: node.id not in nemesis.busy and node.wants_to_run, f"{node} is not free")
             nemesis.busy.add(node.id)
             journey.note(f"{node} gets {release}")
@@ -69,16 +71,17 @@ async def _roll(journey, nodes, release, *, is_hasty=False):
             await trio.sleep(rng.uniform(0, journey.plan.seconds / 3))
 
 
-async def _check_refused(journey, site):
+async def _check_refused(site):
     """Some node has never had this release."""
-    entity, done = QuotaEntity(client_id="somebody"), ""
-    with suppress(ClientError):
-        async with site.client() as client:
-            if journey.plan.release != FIRST_COMMIT or journey.rng.random() < 0.5:
+    if site.cluster.releases[0].module("metadata.features").NEW_CLUSTER_LEVELS != NEW_CLUSTER_LEVELS:
+        with suppress(ClientError):
+            async with site.client() as client:
                 await Admin(client).update_features(NEW_CLUSTER_LEVELS)
-                is_new = site.cluster.releases[0].module("metadata.features").NEW_CLUSTER_LEVELS != NEW_CLUSTER_LEVELS
-                done = "the features were upgraded" * is_new
-            elif not (await Admin(client).alter_quotas({entity: {"producer_byte_rate": 1e9}}))[entity]:
-                done = "a quota was set"
-    if done:
-        raise Violation(f"{done}, while nodes have the release before")
+            raise Violation("the features were upgraded, while nodes have the release before")
+
+
+async def _check_no_quotas(journey, site):
+    quotas = {QuotaEntity(client_id="somebody"): {"producer_byte_rate": 1e9}}
+    with suppress(NotFinalised):
+        await journey.command(site, "quota set", lambda admin: admin.alter_quotas(quotas))
+        raise Violation("a quota was set, while nodes may go back to a release without quotas")

@@ -112,7 +112,7 @@ async def _delete(admin: Admin, topic: TopicStatus) -> None:
 async def _rewind_groups(admin: Admin, cuts: Mapping[Place, int], report: Report) -> None:
     """Move back and name the groups that have read beyond a cut. Refuses if one has members.
 
-    The brokers would move them too (`metadata/log_cuts.py`), but only once the cluster's features are upgraded.
+    The brokers would move them too (`metadata/log_cuts.py`), but only once all of them are upgraded.
     """
     if not cuts:
         return

@@ -20,7 +20,7 @@ MUTANTS: Final = (
     Mutant(
         "the controllers write new records before the features are upgraded",
         (Patch(ControllerState, "check_upgraded", nothing),),
-        promise="was set, while nodes have the release before",
+        promise="a quota was set, while",
         seed=2,
         alone=_upgrade,
     ),
