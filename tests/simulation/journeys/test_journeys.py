@@ -4,13 +4,18 @@ from dataclasses import replace
 
 import pytest
 
-from tests.simulation.journeys.plan import drawn
+from tests.simulation.journeys.plan import Plan, drawn
 from tests.simulation.journeys.story import run_journey
 from tests.simulation.trace import Trace
 from tests.support.releases.previous_release import OLDER_COMMITS, PREVIOUS_COMMIT, NoHistory
 
 LOSSES = {
     "a rollback loses tiered records": (3190, "upgrade, rollback"),
+    "a stale leader overrules the bucket": (34, "stale replica"),
+    "a lost disk under a wrong URL begins at offset 0": (518, "wrong URL"),
+    "the mirror of a restored topic shows aborted records": (44210, "restore, faults, link"),
+    "a promotion drops the backlog of a queue": (195, "link, promote"),
+    "a reversal empties a tiered partition": (713, "failover, reverse"),
     "refused dead letters are dropped": (19, "refused letters"),
 }
 """What the nodes of 83a94840 do in these seeds, and the steps that lead to it."""
@@ -27,6 +32,10 @@ def run(seed, plan):
 def test_it_no_longer_happens_that(seed, steps):
     assert steps in ", ".join(drawn(seed).steps), "the seed draws another plan now"
     run(seed, drawn(seed))
+
+
+def test_groups_move_back_before_an_upgrade_is_finalised():
+    run(1, Plan(("upgrade", "empty disk"), ("queue",), brokers=2, release=PREVIOUS_COMMIT))
 
 
 @pytest.mark.turns("commit")
