@@ -21,6 +21,7 @@ import trio
 from barnabas.metadata.tiered_topics import is_tiered
 from barnabas.protocol.records.batch import iter_batches
 from barnabas.protocol.types import parse_uuid
+from barnabas.storage.disk.folder_names import FUTURE
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.remote.documents import decode
 from barnabas.storage.remote.head import Head
@@ -153,6 +154,8 @@ class TierInvariants:
 
     def _check_new_replica(self, name, log, *_):
         self._check_remote_part(name, log)
+        if log.directory.endswith(FUTURE):
+            return  # it knows only what the moving log knows, whose files may have been damaged
         self.counts["tiers: replicas that skipped remote records"] += 1
         self.check_remote_state(name, log)
 

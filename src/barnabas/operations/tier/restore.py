@@ -235,7 +235,7 @@ class _Copier:
         for key, size in wanted.items():
             if key not in present or size not in (None, present[key]):
                 raise DamagedObject(f"{old}/{key}", f"its copy has {present.get(key, 0)} bytes instead of {size}")
-        log, added = await closed(self._source, old, head.log)
+        log, added = await closed(self.target, new, head.log)
         for key, data in added.items():
             await self.target.put(f"{new}/{key}", data)
             wanted[key] = len(data)

@@ -46,6 +46,10 @@ def _with_own_marker(original, log, segment, end):
     return tuple(each for each in original(log, segment, end) if each.last_offset < end)
 
 
+async def _left_open(bucket, folder, log):
+    return log, {}
+
+
 async def _at_once(*_):
     pass
 
@@ -74,6 +78,7 @@ MUTANTS: Final = (
         "a segment leaves the disk before the bucket has it",
         rivals.wake_old_leader,
         Patch(local_retention, "covered_end", lambda head, replica: replica.end),
+        Patch(local_retention, "_check_objects", _at_once),
         promise="relies on the bucket .* the head does not list it",
         in_ci=True,
     ),
@@ -177,6 +182,7 @@ MUTANTS: Final = (
         "a new replica of a restored topic takes the old cluster's producers from the bucket",
         disasters.restore_into_empty_cluster,
         Patch(restore, "without_producers", lambda head: head),
+        Patch(restore, "closed", _left_open),
         promise="knows producers of the old cluster",
     ),
 )
