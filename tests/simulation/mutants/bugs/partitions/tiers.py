@@ -87,7 +87,7 @@ MUTANTS: Final = (
         rivals.clean_up,
         wrapped(RemoteLog, "swap", _take_for_done),
         promise="which no head has given up",
-        seed=2,
+        seed=3,
     ),
     _bug(
         "a head lists a segment whose upload to the bucket failed",
@@ -113,6 +113,7 @@ MUTANTS: Final = (
         "an old leader replaces a later head in the bucket",
         rivals.wake_old_leader,
         Patch(decisions, "is_fenced", nothing),
+        Patch(decisions, "is_behind", nothing),
         promise="replaces .* by an older one",
         in_ci=True,
     ),
