@@ -135,7 +135,7 @@ class Invariants(trio.abc.Instrument):
         if node.is_controller or self._unclean.losses.topics:
             for before, after in self._metadata.changes(node):
                 self._partitions.check_state(before, after)
-        if node.is_broker and self._something_set:
+        if node.is_broker and (self._something_set or self._unclean.pending):
             self._something_set = False
             self._changed.add(node)
             self._partitions.check_step(node)
