@@ -11,7 +11,7 @@ import trio
 
 from barnabas.client.cluster import TOPIC_PATIENCE, Cluster
 from barnabas.client.errors import BrokerError, ClientError, TimedOut
-from barnabas.client.metadata import Node
+from barnabas.client.metadata import ClusterView, Node
 from barnabas.client.network.connection import ConnectionLost
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
@@ -67,7 +67,7 @@ async def list_offsets(
             place: answer
             for place, answer in answers.items()
             if isinstance(answer, ClientError) and answer.retriable
-            if not (_is_unknown(answer) and (is_late or cluster.view.has_partitions(place[0])))
+            if not (_is_unknown(answer) and _is_missing(cluster.view, place, is_late))
         }
         found |= {place: answer for place, answer in answers.items() if place not in refused}
         if not refused or trio.current_time() >= last_try:
@@ -79,8 +79,12 @@ async def list_offsets(
 
 
 def _is_unknown(error: ClientError) -> bool:
-    """Brokers may not know a new topic yet. But if they know the topic, a missing partition does not exist."""
     return isinstance(error, BrokerError) and error.code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+
+
+def _is_missing(view: ClusterView, place: Place, is_late: bool) -> bool:
+    """Any broker may not know a new topic yet, even the one that the metadata names as its leader."""
+    return view.partition(*place) is None and (is_late or view.has_partitions(place[0]))
 
 
 async def ask_for_offsets(

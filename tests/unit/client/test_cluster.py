@@ -14,6 +14,7 @@ from barnabas.client.background import Background
 from barnabas.client.cluster import Cluster, parse_bootstrap
 from barnabas.client.errors import BrokerError, ClientClosed, ConfigurationError, NoBrokersAvailable, TimedOut
 from barnabas.client.network.connection import WrongNode
+from barnabas.client.offsets import list_offsets
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
@@ -234,3 +235,11 @@ def test_importing_the_client_is_cheap_and_names_come_when_asked_for() -> None:
             assert "Nothing" in str(error)
     """
     subprocess.run([sys.executable, "-c", code], check=True, timeout=300)
+
+
+async def test_offsets_wait_for_a_leader_that_has_not_heard_of_its_topic(brokers, autojump_clock):
+    brokers.create("t")
+    brokers.refusals[ApiKey.LIST_OFFSETS].extend([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION] * 12)
+    async with cluster_of(brokers) as cluster:
+        found = await list_offsets(cluster, {("t", 0): "latest", ("t", 1): "latest"})
+    assert (found["t", 0].offset, found["t", 1].code) == (0, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
