@@ -107,9 +107,9 @@ class ClientClosed(ClientError):
 
 
 class RecordsDropped(ClientError):
-    """A producer has closed with `count` unacknowledged records, and the program has not kept all their receipts."""
+    """A producer has given up `count` records, and the program has not checked all their receipts."""
 
-    _TEXT = "the producer closed with unacknowledged records"
+    _TEXT = "the producer has dropped unacknowledged records"
 
     def __init__(self, count: int, why: object) -> None:
         self.count = count

@@ -10,7 +10,6 @@ from typing import ClassVar, Final, Self
 
 from barnabas.client.admin.admin import Admin as TrioAdmin
 from barnabas.client.aio.asyncio_client import AsyncioClient, Startable
-from barnabas.client.callers import producers
 from barnabas.client.callers.frames import Loop
 from barnabas.client.callers.paths import trail_of
 from barnabas.client.cluster import Cluster as TrioCluster
@@ -49,7 +48,6 @@ class Producer(AsyncioClient, Startable, producer.Producer[producer.K, producer.
     async def __aenter__(self) -> Self:
         """Each record reads the clock before it joins a batch. That is the place to refuse a call from another loop."""
         await super().__aenter__()
-        producers.ASYNC.add(self._delivers)
         block, clock = self._block, self._now
         assert block is not None
 
@@ -82,12 +80,13 @@ class Consumer(AsyncioClient, Startable, TrioConsumer[K, V], in_callers_task=_RE
     async def __aenter__(self) -> Self:
         if self._block is None:
             self._task = partial(asyncio.current_task, asyncio._get_running_loop())
+        self._watch_caller()
         return await super().__aenter__()
 
     def _ask(self, loop: Loop | None) -> Hand:
         if self._block is not None:
             self._check_loop(self._block)
-        return self._reading.ask(self._caller(), loop)
+        return super()._ask(loop)
 
     def _checkpoint(self) -> Awaitable[None]:
         return super()._checkpoint() if in_trio() else asyncio.sleep(0)

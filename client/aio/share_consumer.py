@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, ClassVar
 
 from barnabas.client.aio.asyncio_client import AsyncioClient
+from barnabas.client.callers.caller import Caller
 from barnabas.client.deserializer import UndecodableRecord
 from barnabas.client.positions import K, V
 from barnabas.client.queues.outcomes import AcknowledgementFailed
@@ -13,6 +14,11 @@ from barnabas.client.queues.share_consumer import ShareConsumer as TrioShareCons
 
 class ShareConsumer(AsyncioClient, TrioShareConsumer[K, V]):
     """`barnabas.client.ShareConsumer` for asyncio."""
+
+    def _caller(self) -> Caller:
+        """Each call that crosses to trio passes here, still in its caller's context."""
+        self._taking.tasks.outputs.watch_caller()
+        return super()._caller()
 
     async def _return_unheard(self, outcome: Any) -> None:
         """The next call returns the same records."""

@@ -26,7 +26,7 @@ Task = asyncio.Task[Any]
 class AsyncioTask(Caller):
     """A task that `wait_for` has started counts as its starter. From Python 3.12 on, they are the same task."""
 
-    __slots__ = ("_is_logged", "_tasks", "task")
+    __slots__ = ("_heir", "_is_logged", "_tasks", "task")
 
     def __init__(self, task: Task) -> None:
         self.task: Final = task
@@ -35,13 +35,24 @@ class AsyncioTask(Caller):
             self._tasks.append(starter)
         self.key = self._tasks[-1]
         self._is_logged = False
+        waiting = (each for each in self.principals() if isinstance(each, asyncio.Task) and each not in self._tasks)
+        self._heir: Final = next(waiting, None)
+        """The task that waits for the records of `create_task(consumer.read())`."""
 
     def end(self) -> End:
         if not self.task.done():
             return End.NOT_YET
-        if any(task.done() and self._has_failed(task) for task in self._tasks):
+        tasks = [*self._tasks, self._heir] if self._heir is not None and self._has_returned_records() else self._tasks
+        if any(task.done() and self._has_failed(task) for task in tasks):
             return End.FAILED
-        return End.WELL if self._tasks[-1].done() else End.NOT_YET
+        return End.WELL if tasks[-1].done() else End.NOT_YET
+
+    def is_followed_by(self, other: Caller) -> bool:
+        """A task that only reads, and for which nobody waits yet, may be anybody's."""
+        if self._heir is None or not self._has_returned_records() or not isinstance(other, AsyncioTask):
+            return False
+        only_reads = not trail_of(getattr(other.task.get_coro(), "cr_frame", None))
+        return self._heir in (other.key, other._heir) or (other._heir is None and only_reads)
 
     def _has_failed(self, task: Task) -> bool:
         if task.cancelling() or task.cancelled():
@@ -63,10 +74,13 @@ class AsyncioTask(Caller):
 
     def is_in_doubt(self) -> bool:
         """If a task has returned records, nobody knows who works on them."""
+        return bool(self._tasks[-1].cancelling()) or self._has_returned_records()
+
+    def _has_returned_records(self) -> bool:
         task = self._tasks[-1]
-        result = task.result() if self.end() is End.WELL and task.exception() is None else None
+        result = task.result() if task.done() and not self._has_failed(task) and task.exception() is None else None
         one = result[-1] if isinstance(result, list) and result else result
-        return bool(task.cancelling()) or isinstance(one, ConsumerRecord | Columns)
+        return isinstance(one, ConsumerRecord | Columns)
 
     def principals(self) -> list[object]:
         found: list[object] = [self._tasks[0]]

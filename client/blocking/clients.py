@@ -27,7 +27,7 @@ from barnabas.client.blocking.columns import ColumnsReceipt
 from barnabas.client.blocking.consumer import Consumer as Consumer
 from barnabas.client.blocking.methods import looks, waits
 from barnabas.client.blocking.outbox import Outbox, Parcel
-from barnabas.client.callers import producers
+from barnabas.client.callers.outputs import sources
 from barnabas.client.callers.signals import flushed_at_sigterm
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
 from barnabas.client.groups.committed import OffsetAndMetadata
@@ -129,7 +129,6 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         super()._start()
         if self._why_not_in_child is None:  # an open transaction is aborted anyway
             self._signals.enter_context(flushed_at_sigterm(partial(self._thread.call, self._deliver)))
-            producers.BLOCKING.add(self._delivers)
         if parent_process() is not None:
             self._last_flush = util.Finalize(None, self.flush, exitpriority=0)
 
@@ -137,12 +136,6 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         await self._outbox.emptied()
         await producer.flush()
         self._outbox.check()
-
-    def _delivers(self, seconds: float) -> bool:
-        thread = self._opened
-        if thread is None or not thread.is_here:
-            return True
-        return thread.call(lambda it: it._delivers(seconds, self._outbox.emptied)) and not self._outbox.has_refusal
 
     def _before_closing(self, error: BaseException | None) -> None:
         """The producer waits for its records in a call, which Ctrl-C can end."""
@@ -232,6 +225,8 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         if thread is not None and thread.is_here and (topic, partition) in self._known:
             if (spans := thread.client._spans) is not None:
                 parcel.context = spans.here()
+            if (output := thread.client._output) is not None and sources.get() is not output.last_joined:
+                output.join()
             try:
                 self._outbox.put(parcel)
                 return Receipt(thread, self._outbox, parcel)

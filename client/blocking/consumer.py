@@ -12,7 +12,6 @@ from barnabas.client.arguments import nouns
 from barnabas.client.blocking.callbacks import in_threads
 from barnabas.client.blocking.loops import Batches, Reading, RecordLoop, take
 from barnabas.client.blocking.methods import looks, waits
-from barnabas.client.callers import producers
 from barnabas.client.callers.paths import trail_of
 from barnabas.client.columns import Columns
 from barnabas.client.consumer.consumer import Consumer as AsyncConsumer
@@ -45,15 +44,15 @@ class Consumer(Reading, Generic[ReadK, ReadV]):
             why_not_in_child="two processes cannot share a consumer's partitions",
         )
 
+    def _start(self) -> None:
+        super()._start()
+        self._thread.client._watch_caller()
+
     def _before_closing(self, error: BaseException | None) -> None:
         self._last, error = None, error or self._handled()
         trail = trail_of(sys._getframe())
         with suppress(ClientClosed):
             self._thread.look(lambda consumer: consumer._stop_reading(consumer._caller().key, trail, error))
-            inner, patience = self._thread.client, producers.patience_after(error)
-            if inner._auto_commits and inner._commits_at_close:
-                inner._commits_at_close = False  # Ctrl-C may end the wait
-                inner._commits_at_close = all(delivers(patience) for delivers in producers.BLOCKING.all())
 
     subscribe = looks(AsyncConsumer.subscribe)
     unsubscribe = looks(AsyncConsumer.unsubscribe)

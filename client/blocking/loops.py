@@ -27,6 +27,7 @@ def take(thread: ClientThread[Inner], ask: Callable[[Inner], Awaitable[T]]) -> T
     """Make a call that reads. If the caller is interrupted too late to cancel it, its records are read again."""
     taken: list[Hand] = []
     trail = trail_of(sys._getframe(1))
+    thread.client._watch_caller()
 
     async def call(consumer: Inner) -> T:
         hands, key = consumer._reading.hands.by_caller, consumer._caller().key

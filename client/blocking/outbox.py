@@ -13,6 +13,7 @@ import threading
 from collections import deque
 from collections.abc import Callable, Sequence
 from datetime import datetime
+from functools import partial
 from typing import Any, Final
 
 import trio
@@ -25,6 +26,7 @@ from barnabas.protocol.types import Buffer
 Headers = Sequence[tuple[str, Buffer | None]]
 
 _MOST_BYTES: Final = 1024 * 1024
+_LOOK_AGAIN: Final = 0.1
 _PER_RECORD: Final = 200
 """The overhead of each record in the outbox, in bytes."""
 
@@ -105,10 +107,6 @@ class Outbox:
                 self._soon(self._wake)
                 self._room.wait()
 
-    @property
-    def has_refusal(self) -> bool:
-        return self._refused is not None
-
     def check(self) -> None:
         """Raise the error of a refused record, once."""
         refused, self._refused = self._refused, None
@@ -122,6 +120,8 @@ class Outbox:
 
     async def carry(self, producer: Producer[Any, Any]) -> None:
         """Pass the records to the producer, in order, until cancelled."""
+        if (output := producer._output) is not None:
+            output.flush, output.is_idle = partial(self._before_commit, producer), lambda: False
         try:
             while True:
                 await self._arrived.wait()
@@ -138,6 +138,13 @@ class Outbox:
             with self._room:
                 self._closed = True
                 self._room.notify_all()
+
+    async def _before_commit(self, producer: Producer[Any, Any]) -> None:
+        """A refused record has its result once the program has got the error."""
+        await self.emptied()
+        await producer.flush()
+        while self._refused is not None:  # noqa: ASYNC110 - `check` wakes nobody
+            await trio.sleep(_LOOK_AGAIN)
 
     async def _take_all(self, producer: Producer[Any, Any]) -> None:
         for parcel in self._carrying:

@@ -143,6 +143,7 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
 
     def _start(self) -> None:
         super()._start()
+        self._thread.client._taking.tasks.outputs.watch_caller()
         if self._was_stopped:
             self.stop()
 
@@ -197,6 +198,7 @@ def _release_later(thread: ClientThread[_Client], record: ShareRecord[Any, Any],
 def _take(thread: ClientThread[_Client], ask: Callable[[_Client], Awaitable[_Records]]) -> _Records:
     """Get a list of records. If the caller is interrupted too late to cancel that, they go back into the buffer."""
     taken: _Records = []
+    thread.client._taking.tasks.outputs.watch_caller()
 
     async def take(client: _Client) -> None:
         taken.extend(await ask(client))

@@ -7,6 +7,7 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
+from inspect import CO_VARARGS
 from math import inf
 from types import FrameType, NoneType
 from typing import Any, Final, TypeVar
@@ -14,7 +15,7 @@ from typing import Any, Final, TypeVar
 import trio
 
 from barnabas.client.callers.frames import End, end_of_function
-from barnabas.client.callers.paths import RUNNERS, Trail, trail_of
+from barnabas.client.callers.paths import RUNNERS, Trail, trail_of, will_raise_again
 
 T = TypeVar("T")
 _acting: Final[ContextVar[tuple[trio.lowlevel.Task, Caller, bool] | None]] = ContextVar("caller", default=None)
@@ -40,6 +41,13 @@ class Caller(ABC):
 
     def is_in_doubt(self) -> bool:
         """Whether its records may be unfinished although it has not failed."""
+        return self.is_in_signal_handler()
+
+    def is_in_signal_handler(self) -> bool:
+        return False
+
+    def is_followed_by(self, other: Caller) -> bool:
+        """Whether it has only read for another task, and that one now reads again through `other`."""
         return False
 
     def principals(self) -> list[object]:
@@ -79,6 +87,19 @@ class _MainThread(Caller):
     def end(self) -> End:
         """Exit handlers also run after an uncaught exception."""
         return End.FAILED if hasattr(sys, "last_value") and not threading.main_thread().is_alive() else End.NOT_YET
+
+    def is_in_signal_handler(self) -> bool:
+        return any(map(_got_frame_below, _stack(sys._current_frames().get(threading.main_thread().ident or 0))))
+
+
+def _got_frame_below(frame: FrameType) -> bool:
+    """A signal's handler gets the frame that it interrupts."""
+    code = frame.f_code
+    if frame.f_back is None or (code.co_argcount < 2 and not code.co_flags & CO_VARARGS):
+        return False
+    values = frame.f_locals
+    arguments = [values.get(name) for name in code.co_varnames[: code.co_argcount + code.co_kwonlyargcount + 1]]
+    return any((each[-1] if type(each) is tuple and each else each) is frame.f_back for each in arguments)
 
 
 class _ThreadJob(Caller):
@@ -123,10 +144,13 @@ def this_caller() -> Caller:
 
 
 def is_interrupted() -> bool:
-    """Whether the caller is in the `finally` or `except` of Ctrl-C or of a cancellation."""
+    """Whether the caller is in the `finally` or `except` of Ctrl-C, of a cancellation, or of an uncaught error."""
     if (acting := _acting.get()) and trio.lowlevel.in_trio_task() and acting[0] is trio.lowlevel.current_task():
         return acting[2]
-    return not isinstance(sys.exception(), (NoneType, Exception, SystemExit, GeneratorExit))
+    if isinstance(error := sys.exception(), Exception) and error.__traceback__ is not None:
+        handler = error.__traceback__.tb_frame
+        return will_raise_again(handler.f_code, handler.f_lasti)
+    return not isinstance(error, (NoneType, Exception, SystemExit, GeneratorExit))
 
 
 def acting_for(caller: Caller, interrupted: bool, ask: Callable[[], Awaitable[T]]) -> Awaitable[T]:

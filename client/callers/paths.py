@@ -82,6 +82,13 @@ def only_fails(read: Trail) -> bool:
     return False
 
 
+@lru_cache(maxsize=256)
+def will_raise_again(code: CodeType, offset: int) -> bool:
+    """For a function that handles an exception: whether it is in a `finally`, or an `except` that ends with `raise`."""
+    paths = _Paths(code)
+    return not (paths.dismissals | paths.returns) & paths.after(paths.instruction(offset))
+
+
 class _Paths:
     """The control flow of one function. Instructions go by their offsets."""
 
@@ -93,6 +100,7 @@ class _Paths:
         self._sources: Final = {each.offset: each.positions for each in bytecode}
         self._next: Final = dict(zip(self._names, list(self._names)[1:], strict=False))
         self.returns: Final = {at for at, name in self._names.items() if name in RETURNING}
+        self.dismissals: Final = {at for at, name in self._names.items() if name == "POP_EXCEPT"}
 
     def instruction(self, offset: int) -> int:
         """A frame may point at the cache behind its instruction."""

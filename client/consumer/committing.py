@@ -30,10 +30,10 @@ class Committing(ConsumerParts[K, V]):
 
         That default stops at the first record that another task or thread has not finished.
         Each offset is that of the next record to read. Raises CommitFailed if this consumer has left the group or lost
-        the partition; BrokerError; TimedOut.
+        the partition; BrokerError; TimedOut; RecordsDropped.
         """
 
-        vouches = offsets is None and not is_interrupted()
+        vouches = offsets is None and not is_interrupted() and not self._caller().is_in_signal_handler()
         covered = self._reading.hands.vouched_for(self._caller()) if vouches else []
         for hand in covered:
             hand.batch = None

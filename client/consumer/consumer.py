@@ -18,7 +18,7 @@ import trio
 
 from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.background import Background
-from barnabas.client.callers import producers
+from barnabas.client.callers import signals
 from barnabas.client.callers.paths import Trail, trail_of
 from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.consumer.committing import Committing
@@ -40,6 +40,8 @@ from barnabas.client.wrong_loop import TrioClient
 if TYPE_CHECKING:
     from barnabas.client.consumer.group_membership import GroupProtocol, Membership, RebalanceCallback
     from barnabas.client.groups.assignor import Assignor
+_AFTER_ERROR: Final = 1.0
+"""Seconds to wait for producers when the program is stopping. Their own wait is still to come."""
 _WAIT_AT_REST: Final = 5.0
 _NO_TOPIC: Final = re.compile("(?!)")
 """Matches nothing. With `topics=[]` a consumer is a member that can commit, while `subscribe([])` leaves the group."""
@@ -149,7 +151,6 @@ class Consumer(
         self._was_opened = False
         self._handled_at_open: BaseException | None = None
         self._commits_at_close = group is not None
-        self._auto_commits: Final = enable_auto_commit
         self._find_spans: Final = partial(spans_for, tracing, self.cluster.client_id, group)
         self._warns_of_auto_commit = enable_auto_commit and group is not None
         self._read_committed = isolation_level == "read_committed"
@@ -235,6 +236,7 @@ class Consumer(
         if self._membership is not None:
             nursery.start_soon(self._membership.run)
         self._reading.open()
+        self._watch_caller()
         return self
 
     async def __aexit__(
@@ -243,9 +245,8 @@ class Consumer(
         self._stop_reading(self._caller().key, trail_of(sys._getframe()), error or sys.exception())
         try:
             if self._membership is not None:
-                for delivers in producers.ASYNC.all() if self._auto_commits and self._commits_at_close else ():
-                    self._commits_at_close &= await delivers(producers.patience_after(error))
-                await self._membership.close(commits=self._commits_at_close)
+                patience = signals.GRACE if error is None else _AFTER_ERROR
+                await self._membership.close(commits=self._commits_at_close, for_outputs=patience)
         finally:
             self._fetch_task.end_sessions()
             ended = await self._stack.__aexit__(kind, error, tb)

@@ -221,7 +221,7 @@ class BatchInHand(Generic[K, V]):
 
     def check_open(self) -> None:
         if not self.is_open:
-            raise ClientClosed("the consumer is not open: use it inside its `async with` block")
+            raise ClientClosed("the consumer is not open: use it inside its `async with` block, or after start()")
 
     def _check(self, hand: Hand) -> None:
         self.check_open()

@@ -3,6 +3,7 @@
 These rules hold:
 
 - A record that a task is working on is not committed, unless that task commits it.
+- A commit waits for the records that the program has sent.
 - Commits follow one another, so a repeated commit never undoes a later one.
 - A partition is given up between two records: when the user asks for the next one, or after the time that a rebalance
   may take. The records that were read are committed before another member gets the partition.
@@ -21,6 +22,7 @@ from typing import Final, Protocol
 import trio
 
 from barnabas.client.callbacks import result_of
+from barnabas.client.callers.outputs import Outputs
 from barnabas.client.callers.signals import hold_commits
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.counts import GroupCounts
@@ -30,7 +32,15 @@ from barnabas.client.consumer.group_config import GroupProtocol as GroupProtocol
 from barnabas.client.consumer.group_config import RebalanceCallback as RebalanceCallback
 from barnabas.client.consumer.group_config import make_member
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
-from barnabas.client.errors import BrokerError, ClientClosed, ClientError, ConfigurationError, TimedOut, may_pass
+from barnabas.client.errors import (
+    BrokerError,
+    ClientClosed,
+    ClientError,
+    ConfigurationError,
+    RecordsDropped,
+    TimedOut,
+    may_pass,
+)
 from barnabas.client.groups.assignor_runner import AssignorRunner
 from barnabas.client.groups.assignors import Place
 from barnabas.client.groups.classic_member import ClassicMember
@@ -127,6 +137,8 @@ class Membership:
         self._reader: Final = reader
         self._coordinator: Final = Coordinator(cluster, CoordinatorKind.GROUP, config.group)
         self.counts: Final = GroupCounts()
+        self.outputs: Final = Outputs()
+        self._for_outputs = cluster.request_timeout
         self._committing: Final = trio.Lock()
         self._losses_at_commit = 0
         self.held_back: dict[Place, int] = {}
@@ -220,9 +232,10 @@ class Membership:
         finally:
             self._stopped.set()
 
-    async def close(self, *, commits: bool) -> None:
+    async def close(self, *, commits: bool, for_outputs: float) -> None:
         """Commit what was read, give up the partitions, and leave. Takes a limited time, even if nobody answers."""
         self._stop.cancel()
+        self._for_outputs = for_outputs
         with trio.CancelScope(shield=True):
             await self._stopped.wait()
             places = frozenset(self._fetching.offsets)
@@ -230,14 +243,14 @@ class Membership:
             if not self._config.auto_commit:
                 finished = {place: at for place, at in self.held_back.items() if finished.get(place) == at}
             if finished and commits:
-                with trio.move_on_after(_CLOSE_SECONDS) as patience:
+                with trio.move_on_after(_CLOSE_SECONDS + (for_outputs if self.outputs.producers else 0)) as patience:
                     await self._commit_quietly(finished)
                 if patience.cancelled_caught:
                     _log.warning(_NOT_COMMITTED, self._config.group, _CLOSE_SECONDS)
             if self._session is not None:
                 await _call(self._config.on_revoked, places)
                 await self._session.leave()
-            self._is_closed = True
+            self._is_closed, self.outputs.is_open = True, False
 
     async def _watch_user(self, session: GroupSession) -> None:
         """Leave the group if the user does not come back in time, so that others can take its partitions."""
@@ -384,9 +397,10 @@ class Membership:
         self.counts.commits += 1
 
     async def _commit(self, offsets: Mapping[Place, OffsetAndMetadata]) -> None:
-        backoff = self._cluster.backoff(f"commit of group {self._config.group}")
         losses = self._losses
         async with self._committing:
+            await self.outputs.delivered(self._for_outputs)
+            backoff = self._cluster.backoff(f"commit of group {self._config.group}")
             if self._losses != losses:  # others may have read on while this commit waited for its turn
                 raise CommitFailed(ErrorCode.UNKNOWN_MEMBER_ID, f"group {self._config.group}")
             self._losses_at_commit = losses
@@ -434,6 +448,8 @@ class Membership:
             await self.commit(places)
         except ClientError as error:
             _log.warning("the offsets of %d partitions are not committed: %s", len(places), error)
+            if isinstance(error, RecordsDropped):
+                self._reader.fail(error)
 
     def _check_member(self) -> None:
         """Refuse a commit from a former member. An empty group would accept it as a simple consumer's commit."""

@@ -87,4 +87,5 @@ class Handled(Iteration[K, V], Observing[K, V]):
         from barnabas.client.consumer.running import Running  # noqa: PLC0415
 
         failures = None if dead_letters is None else Failures(self, handler, dead_letters)
+        self._watch_caller()
         await Running(self, handler, self.traced, failures, concurrency).run()

@@ -117,6 +117,9 @@ class Hands:
             self._let_go(last, End.FAILED if is_abandoned else last.end())
             if loop is None and last.is_in_loop:
                 loop = last.loop
+        for hand in list(self.by_caller.values()) if self.by_caller else ():
+            if hand.caller.is_followed_by(caller):
+                self._let_go(hand, hand.end())
         return Hand(caller, loop, follows=self._has_advanced)
 
     def hold(self, hand: Hand) -> None:
@@ -150,7 +153,8 @@ class Hands:
         return [
             hand
             for key, hand in self.by_caller.items()
-            if (end := hand.end()) is End.WELL or (end is End.NOT_YET and key in keys)
+            if (end := hand.end()) is End.WELL
+            or (end is End.NOT_YET and (key in keys or hand.caller.is_followed_by(caller)))
         ]
 
     def close(self, key: object, trail: Trail) -> None:

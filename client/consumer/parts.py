@@ -53,7 +53,12 @@ class ConsumerParts(Generic[K, V]):
         hands.forget(place, hands.vouched_for(self._caller()) + failed)
         return self._reading.seek(place, offset, epoch)
 
+    def _watch_caller(self) -> None:
+        if self._membership is not None:
+            self._membership.outputs.watch_caller()
+
     def _ask(self, loop: Loop | None) -> Hand:
+        self._watch_caller()
         return self._reading.ask(self._caller(), loop)
 
     async def _take(self, hand: Hand, take: Callable[[Hand], T | None], seconds: float = inf) -> T | None:

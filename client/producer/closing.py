@@ -25,7 +25,7 @@ class Closing:
         self._sender: Final = sender
         self._is_transactional: Final = is_transactional
         self._is_supervised: Final = is_supervised or is_transactional
-        self._lost_before: Final = batcher.lost_records
+        self._lost_before: Final = batcher.lost_records - (0 if is_supervised else sender.losses.count)
         self.not_accepted = 0
         """Records of a blocking producer that never reached the batcher."""
         sender.losses.is_closing = True
@@ -57,12 +57,12 @@ class Closing:
     def end(self, error: BaseException | None) -> None:
         """Raises RecordsDropped if neither a receipt nor the block's own error can tell the program."""
         self._sender.fail_all("the producer was closed before the record was acknowledged")
-        losses = self._sender.losses
-        others, losses.to_report = self.not_accepted + losses.to_report, 0
-        is_unnoticed = losses.closed() or others
-        if not (count := self._batcher.lost_records - self._lost_before + others):
+        losses, why = self._sender.losses, self._batcher.last_loss or "it had not accepted them yet"
+        losses.add(self.not_accepted, why)
+        is_unnoticed, losses.count, losses.is_closing = bool(losses.count), 0, False
+        if not (count := self._batcher.lost_records - self._lost_before + self.not_accepted):
             return
-        dropped = RecordsDropped(count, self._batcher.last_loss or "it had not accepted them yet")
+        dropped = RecordsDropped(count, why)
         _log.warning("%s", dropped)
         if self._is_supervised:
             return

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
 from math import inf
@@ -15,7 +15,7 @@ from msgspec.structs import asdict
 
 from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.background import Background
-from barnabas.client.callers import producers
+from barnabas.client.callers.outputs import Output, sources
 from barnabas.client.callers.signals import flushed_at_sigterm
 from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.errors import ClientClosed, ConfigurationError
@@ -55,7 +55,7 @@ else:
 
     K, V = TypeVar("K"), TypeVar("V")
 
-_NOT_OPEN: Final = "the producer is not open: use it inside its `async with` block"
+_NOT_OPEN: Final = "the producer is not open: use it inside its `async with` block, or after start()"
 _YIELD_AFTER: Final = 0.02
 """Seconds after which a task that sends between pieces of plain work lets the others run."""
 Acks = Literal["all", -1, 0, 1]
@@ -155,7 +155,7 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             self._transactions = Transactions(self.cluster, self._batcher, transactional_id, transaction_timeout)
         self._sender = Sender(self.cluster, self._batcher, self._acks, self._transactions)
         self._closing: Closing | None = None
-        self._token: trio.lowlevel.TrioToken | None = None
+        self._output: Output | None = None
         self._yield_at = inf
         self._begun = 0
         self._partitioner: Final = Partitioner(partitioner, StickyPartitioner(batch_size, self.cluster.rng.choice))
@@ -172,10 +172,10 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             await self._stack.enter_async_context(self.cluster)
         nursery = await self._stack.enter_async_context(Background())
         if self._transactions is None and not self._is_supervised:
-            self._token = trio.lowlevel.current_trio_token()
-            flush = partial(trio.from_thread.run, self.flush, trio_token=self._token)
+            flush = partial(trio.from_thread.run, self.flush, trio_token=trio.lowlevel.current_trio_token())
             self._stack.enter_context(flushed_at_sigterm(flush))
-            producers.ASYNC.add(self._delivers)
+            self._output = self._sender.losses.output = Output(self.flush, lambda: not self._sender.ended)
+            self._stack.callback(self._output.close)
         self._stack.push_async_exit(self._close)
         nursery.start_soon(self._sender.run, nursery)
         self._now = trio.lowlevel.current_clock().current_time  # called for each record, so skip trio's lookup
@@ -261,6 +261,8 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             raise ClientClosed(_NOT_OPEN)
         if self._transactions is not None:
             self._check_may_send(begun)
+        elif self._output is not None and sources.get() is not self._output.last_joined:
+            self._output.join()
         stamp = time.time_ns() // 1_000_000 if timestamp is None else timestamp_ms(timestamp)
         sending = None
         if self._spans is not None:
@@ -335,6 +337,8 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             raise ClientClosed(_NOT_OPEN)
         if self._transactions is not None:
             self._check_may_send(begun)
+        elif self._output is not None and sources.get() is not self._output.last_joined:
+            self._output.join()
         sending = None if self._spans is None else self._spans.sending(topic, count=len(records.values))
         if sending is not None:
             records = records.with_headers(sending.headers)
@@ -392,22 +396,6 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             buffered_bytes=self._batcher.buffered,
             **asdict(self._batcher.counts),
         )
-
-    async def _delivers(self, seconds: float, first: Callable[[], Awaitable[None]] | None = None) -> bool:
-        """See `producers.Delivers`. The producer's own close reports the records that fail here."""
-        if not self._open or self._token is not trio.lowlevel.current_trio_token():
-            return True
-        losses = self._sender.losses
-        lost_before, unnoticed_before = self._batcher.lost_records, losses.unnoticed
-        with trio.move_on_after(seconds, shield=True) as patience:
-            if first is not None:
-                await first()
-            if self._sender.ended:
-                await self.flush()
-        lost = self._batcher.lost_records - lost_before
-        if losses.unnoticed > unnoticed_before:
-            losses.to_report += lost
-        return not lost and not patience.cancelled_caught
 
     def _begin_closing(self) -> Closing:
         self._closing = Closing(

@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from typing import Final, Protocol
 from weakref import WeakKeyDictionary, finalize
 
+from barnabas.client.callers.outputs import Output
 from barnabas.client.callers.signals import note_loss
-from barnabas.client.errors import ClientError
+from barnabas.client.errors import ClientError, RecordsDropped
 from barnabas.client.producer.producer_batch import Batch, InPieces, Written
 
 
@@ -85,24 +86,17 @@ def noticed(ended: Event) -> None:
 
 
 class UnnoticedLosses:
-    """Warns about records that failed, if the program drops their receipts without getting the error.
+    """Reports records that failed, if the program drops their receipts without getting the error.
 
     A partition causes one warning, and no other until it has accepted a batch again.
     """
 
     def __init__(self) -> None:
         self._warned: Final[set[tuple[str, int]]] = set()
-        self.unnoticed = 0
-        """A count of batches."""
-        self.to_report = 0
-        """Records that failed unnoticed while a consumer closed."""
+        self.output: Output | None = None
+        self.count = 0
+        """The records that the producer's close must report."""
         self.is_closing = False
-        self._is_unnoticed_at_close = False
-
-    def closed(self) -> bool:
-        """Whether records have failed during the close whose receipts are gone."""
-        found, self._is_unnoticed_at_close, self.is_closing = self._is_unnoticed_at_close, False, False
-        return found
 
     def note(self, batch: Batch, ended: Event) -> None:
         """This batch has ended. `ended` lives as long as one of its receipts."""
@@ -111,19 +105,25 @@ class UnnoticedLosses:
             self._warned.discard(place)
             return
         note_loss(error)
-        if not self.is_closing:
-            _warnings[ended] = finalize(ended, self._warn, place, str(error))
-        elif batch.given_up < batch.count:
-            _warnings[ended] = finalize(ended, self._note_at_close)
+        count = 0 if batch.given_up >= batch.count else _failed(batch)  # a cancelled wait has told the program
+        _warnings[ended] = finalize(ended, self._warn, place, count, str(error))
 
-    def _note_at_close(self) -> None:
-        self._is_unnoticed_at_close |= self.is_closing
+    def add(self, count: int, why: object) -> None:
+        self.count += count
+        if count and self.output is not None:
+            self.output.has_dropped(RecordsDropped(self.count, why))
 
-    def _warn(self, place: tuple[str, int], why: str) -> None:
-        self.unnoticed += 1
-        if place not in self._warned:
+    def _warn(self, place: tuple[str, int], count: int, why: str) -> None:
+        self.add(count, why)
+        if place not in self._warned and not self.is_closing:
             self._warned.add(place)
             _log.warning("records were not written, and the program did not check their receipts: %s", why)
+
+
+def _failed(batch: Batch) -> int:
+    if isinstance(batch.outcome, InPieces):
+        return sum(map(_failed, batch.outcome.pieces))
+    return batch.count if isinstance(batch.outcome, ClientError) else 0
 
 
 def _first_error(batch: Batch) -> ClientError | None:

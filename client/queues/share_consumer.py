@@ -183,6 +183,7 @@ class ShareConsumer(TrioClient, Generic[K, V]):
             self._taking.tasks.start(await stack.enter_async_context(Background()))
             self._stack.push_async_exit(stack.pop_all())
         self._taking.open()
+        self._taking.tasks.outputs.watch_caller()
         return self
 
     async def __aexit__(

@@ -126,6 +126,7 @@ class Taking(Generic[K, V]):
         """At most this many records, within `wait` seconds after the first one. Empty if none has arrived by `until`
         (trio's clock), and after `stop`. A caller that is cancelled loses none.
         """
+        self.tasks.outputs.watch_caller()
         if self._undecodable:
             undecodable, self._undecodable = self._undecodable, []
             self.settle(undecodable, RELEASE)

@@ -10,13 +10,15 @@ from typing import Final
 
 import trio
 
+from barnabas.client.callers.outputs import Outputs
 from barnabas.client.callers.signals import hold_commits
 from barnabas.client.cluster import TOPIC_PATIENCE, Cluster
 from barnabas.client.coordinator import COORDINATOR_MOVED, Coordinator, CoordinatorKind
-from barnabas.client.errors import ClientClosed, ClientError, TimedOut, check
+from barnabas.client.errors import ClientClosed, ClientError, RecordsDropped, TimedOut, check
 from barnabas.client.metadata import Node
 from barnabas.client.network.connection import ClientConnection, ConnectionLost
 from barnabas.client.queues.acquiring import Acquiring
+from barnabas.client.queues.leases import ACCEPT
 from barnabas.client.queues.member import ShareMember, no_share_groups
 from barnabas.client.queues.session import Exchange
 from barnabas.client.retries import retry_pause
@@ -59,6 +61,7 @@ class ShareTasks:
         self._is_refreshing = False
         self._refreshes = 0
         self._log_at = -inf
+        self.outputs: Final = Outputs()
         self.failure: ClientError | None = None
         """Why the consumer cannot go on."""
 
@@ -103,6 +106,7 @@ class ShareTasks:
             for session in self._acquiring.held.sessions.values():
                 self._end_session(session.node, ClientClosed("the consumer closed before the broker answered"))
             self._log_news(inf)
+            self.outputs.is_open = False
             if self._member.may_be_known and self.failure is None:
                 # Without this, the group drops the member after its session timeout.
                 with trio.move_on_after(_FAREWELL_PATIENCE), suppress(ClientError, ConnectionLost):
@@ -118,10 +122,14 @@ class ShareTasks:
                     pause = await self._beat()
                     await trio.sleep(pause)
             except ClientError as error:
-                self.failure = error
-                self._member.assigned = []
-                self._acquiring.assign({})
-                self._arrived()
+                self._fail(error)
+
+    def _fail(self, error: ClientError) -> None:
+        self.failure = error
+        self._heartbeats.cancel()
+        self._member.assigned = []
+        self._acquiring.assign({})
+        self._arrived()
 
     async def _beat(self) -> float:
         """Returns the seconds until the next heartbeat."""
@@ -205,6 +213,8 @@ class ShareTasks:
         session = self._acquiring.held.sessions[node.id]
         response: ShareFetchResponse | ShareAcknowledgeResponse
         try:
+            if any(ACCEPT in each.of_records.values() for each in exchange.outcomes.values()):
+                await self.outputs.delivered(self._cluster.request_timeout)
             if session.sent is not exchange:
                 return
             connection = self._connections.get(node.id) or await self._connect(node)
@@ -215,6 +225,8 @@ class ShareTasks:
                 response = await self._cluster.request(connection, request, ShareAcknowledgeResponse)
             check(response.error_code, f"share group {self._member.group}", response.error_message)
         except (ConnectionLost, ClientError) as error:
+            if isinstance(error, RecordsDropped):
+                self._fail(error)
             if session.sent is exchange:
                 self._end_session(node, error if isinstance(error, ClientError) else SessionLost(str(error)))
         else:

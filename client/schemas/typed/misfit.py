@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from copy import deepcopy
 from datetime import datetime, time, timedelta
-from functools import partial
+from functools import cache, partial
 from math import isclose
 from typing import Any, Final
 
@@ -56,10 +58,9 @@ def check_arrival(sent: Any, read: Convert, data: Any, *, blames_class: bool, is
 
 def check_unmasked(value: Any, attributes: list[str], serialized: set[str]) -> None:
     """Raise Misfit unless what pydantic writes for the `serialized` attributes stands for what they hold."""
-    dump = getattr(value, "model_dump", None) or partial(value.__pydantic_serializer__.to_python, value)
     others = {name: deepcopy(getattr(value, name)) for name in attributes if name not in serialized}
     try:
-        written = dump(mode="json", include=serialized, by_alias=False, round_trip=True)
+        written = _dumped(value, serialized)
         meant = value.__pydantic_validator__.validate_python(
             others | written if others else written, strict=False, by_alias=False, by_name=True
         )
@@ -67,6 +68,29 @@ def check_unmasked(value: Any, attributes: list[str], serialized: set[str]) -> N
         raise Misfit(f"it could not be read back{_MASKED}").inside(" or ".join(sorted(serialized))) from error
     before, after = ({name: getattr(each, name) for name in serialized} for each in (value, meant))
     _compare(before, after, _MASKED, is_coarse=False)
+
+
+def check_in_clear(value: Any, serialized: set[str]) -> None:
+    """Raise Misfit if only the class's validators can read what its serializers write, as with encryption."""
+    written = _dumped(value, serialized)
+    for name in serialized:
+        held = getattr(value, name)
+        plain = _adapter(held.__class__)
+        with suppress(*BAD_VALUE):
+            usual = plain.dump_python(held, mode="json", by_alias=False, round_trip=True)
+            if written.get(name, usual) == usual or plain.validate_python(written[name]) == held:
+                continue
+        raise Misfit(f"it would be sent in clear, not as it is{_MASKED}").inside(name)
+
+
+@cache
+def _adapter(kind: Any) -> Any:
+    return sys.modules["pydantic"].TypeAdapter(kind)
+
+
+def _dumped(value: Any, serialized: set[str]) -> Any:
+    dump = getattr(value, "model_dump", None) or partial(value.__pydantic_serializer__.to_python, value)
+    return dump(mode="json", include=serialized, by_alias=False, round_trip=True)
 
 
 def _is_rounded(sent: Any, arrived: Any) -> bool:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from difflib import get_close_matches
-from functools import lru_cache, partial
+from functools import partial
 from types import NoneType
 from typing import Annotated, Any, Final, NamedTuple
 
@@ -16,8 +16,8 @@ import msgspec
 
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.schemas.typed.avro_pairing import WRITERS_KEYS
-from barnabas.client.schemas.typed.misfit import BAD_VALUE, Misfit, check_unmasked, not_valid
-from barnabas.client.schemas.typed.pydantic_hooks import serialized_fields
+from barnabas.client.schemas.typed.misfit import BAD_VALUE, Misfit, check_in_clear, check_unmasked, not_valid
+from barnabas.client.schemas.typed.pydantic_hooks import has_validators, serialized_fields
 from barnabas.client.schemas.typed.scalars import Convert
 from barnabas.client.schemas.typed.tree import (
     Array,
@@ -213,6 +213,7 @@ def _of_object(node: Record, shapes: Mapping[str, Shape], make: Any) -> Shape:
     read = [(field.name, field.attribute, shapes[field.name].back) for field, _ in node.fields]
     attributes = [attribute for _, attribute in sent]
     serialized = serialized_fields(kind).intersection(attributes)
+    may_decrypt = bool(serialized) and has_validators(kind)
 
     def out(value: Any) -> Any:
         if type(value) is not kind and not _is_parametrized(kind, type(value)):
@@ -234,6 +235,8 @@ def _of_object(node: Record, shapes: Mapping[str, Shape], make: Any) -> Shape:
     def unmasked_out(value: Any) -> Any:
         found = out(value)
         check_unmasked(value, attributes, serialized)
+        if may_decrypt:
+            check_in_clear(value, serialized)
         return found
 
     return Shape(unmasked_out if serialized else out, back)
@@ -245,7 +248,7 @@ def _is_parametrized(kind: type, generic: type) -> bool:
 
 
 def _of_typed_dict(node: Record, shapes: Mapping[str, Shape], is_avro: bool) -> Shape:
-    """A dict has the keys of the schema that it was read with. So that it can be sent on, Avro leaves out unknown keys.
+    """A dict has the keys of the schema that it was read with. So that it can be sent on, Avro leaves those out.
 
     Avro writes null for a missing key, so None counts as missing unless the key's type allows it.
     """
@@ -265,8 +268,8 @@ def _of_typed_dict(node: Record, shapes: Mapping[str, Shape], is_avro: bool) -> 
         if known is None or known.issuperset(value):
             return convert({**value})
         for name in value.keys() - known - WRITERS_KEYS:
-            if meant := _resembling(name, frozenset(known.difference(value))):
-                raise Misfit(f"the schema has no such key: did you mean {meant[0]!r}?").inside(str(name))
+            advice = "".join(f": did you mean {each!r}?" for each in get_close_matches(str(name), known, n=1))
+            raise Misfit(f"the schema has no such key{advice}").inside(str(name))
         return convert({name: each for name, each in value.items() if name in known})
 
     def back(found: Any) -> Any:
@@ -280,11 +283,6 @@ def _of_typed_dict(node: Record, shapes: Mapping[str, Shape], is_avro: bool) -> 
         return found
 
     return Shape(out, back if backs or optional else None)
-
-
-@lru_cache(maxsize=1024)
-def _resembling(name: object, missing: frozenset[str]) -> list[str]:
-    return get_close_matches(str(name), missing, n=1, cutoff=0.75)
 
 
 class _UnionOut:

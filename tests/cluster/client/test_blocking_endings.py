@@ -3,12 +3,13 @@
 import select
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
 
 from barnabas.client import ConfigurationError
-from barnabas.client.blocking import Admin, Consumer, Producer
+from barnabas.client.blocking import Admin, Consumer, Producer, ShareConsumer
 
 pytestmark = pytest.mark.cluster
 
@@ -57,3 +58,24 @@ def test_a_patched_process_is_told(monkeypatch):
         monkeypatch.delattr(select, name, raising=False)
     with pytest.raises(ConfigurationError, match="gevent or eventlet"):
         Admin("127.0.0.1:1").open()
+
+
+@pytest.mark.parametrize("kind", [Consumer, ShareConsumer])
+def test_a_commit_waits_for_what_its_thread_has_sent(barnabas, kind):
+    def copy():
+        while not (records := consumer.read()):
+            producer.send_soon("orders", b"one")
+            producer.flush()
+        receipts = [producer.send_soon("copies", each.value) for each in records * 2]
+        if kind is ShareConsumer:
+            consumer.acknowledge(records[0])
+        consumer.commit()
+        return all(each.ended for each in receipts)
+
+    barnabas.create_topic("orders")
+    with (
+        kind(barnabas.bootstrap, group="g", topics=["orders"]) as consumer,
+        Producer(barnabas.bootstrap, linger=100) as producer,
+        ThreadPoolExecutor() as pool,
+    ):
+        assert pool.submit(copy).result()

@@ -57,7 +57,7 @@ def test_a_handler_may_call_the_consumer_that_it_interrupts(bootstrap, name, thr
     with Consumer(bootstrap, value_deserializer=decode, **three_records) as consumer:
         on_signal(getattr(consumer, method))
         record = next(consumer)
-        assert committed(bootstrap, name) == [record.offset + 1]
+        assert committed(bootstrap, name) == [record.offset]
 
 
 def test_any_exception_from_a_handler_skips_no_records(bootstrap, three_records):
@@ -138,3 +138,12 @@ def test_a_call_sees_its_callers_context_variables(bootstrap):
 
     with Admin(bootstrap) as admin:
         assert admin.call(look) == "mine"
+
+
+@pytest.mark.parametrize("call", ["commit", "close"])
+def test_a_handler_cannot_vouch_for_the_work_that_it_interrupts(bootstrap, three_records, on_signal, call):
+    with Consumer(bootstrap, **three_records | {"group": call}) as consumer:
+        on_signal(getattr(consumer, call))
+        consumer.next_batch()
+        signal.raise_signal(signal.SIGUSR1)
+        assert committed(bootstrap, call) == [0]

@@ -205,7 +205,7 @@ async def test_a_producer_whose_leader_hangs_closes_in_time_and_says_what_is_los
             await receipts[0].wait()
     [said] = [record.getMessage() for record in caplog.records if record.name == "barnabas.client"]
     why = "not delivered within 20 s" if end == "leaves" else "the producer was closed before"
-    assert said.startswith("the producer closed with unacknowledged records (1): ")
+    assert said.startswith("the producer has dropped unacknowledged records (1): ")
     assert why in said
 
 

@@ -1,13 +1,14 @@
 """What clients commit, deliver and raise when a loop, a task or a block ends."""
 
 import signal
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from barnabas.client import ConfigurationError, Consumer, Producer, RecordsDropped
+from barnabas.client import ConfigurationError, Consumer, Producer, RecordsDropped, TimedOut
 from barnabas.client.cluster import Cluster
 from barnabas.protocol.records.builder import build_batch
 from tests.support.client.fake_brokers import FakeCluster
@@ -81,8 +82,8 @@ async def test_the_record_of_a_stuck_task_comes_again_while_others_read(cluster,
         tasks.start_soon(read)
         await trio.sleep(15)
         assert (seen, await committed(cluster)) == ([1, 2, 3, 4, 5], [0])
-        with pytest.raises(ConfigurationError, match="unfinished records"):
-            await trio.to_thread.run_sync(consumer.consumed_in_transaction)
+        with pytest.raises(ConfigurationError, match="unfinished records"), ThreadPoolExecutor() as other:
+            other.submit(consumer.consumed_in_transaction).result()  # an await would let the clock jump
         await trio.sleep(60)
         assert (seen[5:], await committed(cluster)) == ([0, 1, 2, 3, 4, 5], [6])
         tasks.cancel_scope.cancel()
@@ -162,4 +163,59 @@ async def test_a_timeout_leaves_the_records_of_a_single_read_unfinished(cluster,
         with trio.move_on_after(100), trio.CancelScope():
             await consumer.next_batch()
             await trio.sleep(seconds)
+    assert await committed(cluster) == [offset]
+
+
+@pytest.mark.parametrize("by_hand", [False, True])
+async def test_no_commit_overtakes_the_records_that_were_sent(brokers, cluster, by_hand, autojump_clock):
+    async with member(cluster, enable_auto_commit=not by_hand) as consumer, Producer(cluster) as producer:
+        records, out = await consumer.next_batch(), brokers.create("out", [-1])[0]
+        for record in records:
+            await producer.send_soon("out", record.value)
+        await consumer.read(max_wait=50)
+        if by_hand:
+            with pytest.raises(TimedOut, match="not acknowledged yet"):
+                await consumer.commit()
+        assert await committed(cluster) == []
+        brokers.move("out", 0, 1)
+        await (consumer.commit() if by_hand else consumer.read(max_wait=50))
+        assert (out.end, await committed(cluster)) == (6, [6])
+
+
+async def test_a_record_that_fails_unnoticed_stops_its_consumer(brokers, cluster, autojump_clock):
+    async def copy():
+        async with Producer(cluster, delivery_timeout=1) as producer, member(cluster) as consumer:
+            with trio.fail_after(100):
+                async for record in consumer:
+                    brokers.create("out", [-1])
+                    await producer.send_soon("out", record.value)
+
+    with pytest.raises(RecordsDropped):
+        await copy()
+    assert await committed(cluster) == []
+
+
+@pytest.mark.parametrize("patience", [0.5, 100])
+async def test_a_failure_that_the_program_has_seen_stops_nothing(brokers, cluster, patience, autojump_clock):
+    async with Producer(cluster, delivery_timeout=1) as producer, member(cluster) as consumer:
+        await consumer.next_batch()
+        brokers.create("out", [-1])
+        with suppress(TimedOut), trio.move_on_after(patience):
+            await producer.send("out", b"v")
+        await consumer.read(max_wait=50)
+    assert await committed(cluster) == [6]
+
+
+@pytest.mark.parametrize(("caught", "offset"), [(KeyError, 6), (OSError, 0)])
+async def test_a_commit_in_finally_leaves_out_the_records_that_have_failed(cluster, caught, offset, autojump_clock):
+    with suppress(KeyError):
+        async with member(cluster, enable_auto_commit=False) as consumer:
+            try:
+                await consumer.next_batch()
+                raise KeyError
+            except caught:
+                await consumer.commit()
+                assert await committed(cluster) == [6]
+            finally:
+                await consumer.commit()
     assert await committed(cluster) == [offset]

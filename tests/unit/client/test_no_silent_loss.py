@@ -143,19 +143,23 @@ async def test_records_are_sent_although_the_block_fails(cluster, error, autojum
     assert receipt.result().offset == 4
 
 
-async def test_only_a_loss_that_the_program_does_not_see_is_logged(brokers, cluster, autojump_clock, caplog):
+async def test_only_a_loss_that_the_program_does_not_see_is_reported(brokers, cluster, autojump_clock, caplog):
+    async def send():
+        async with Producer(cluster, delivery_timeout=2) as producer:
+            await producer.send("t", b"written")
+            brokers.hanging.add(1)
+            with suppress(ClientError):
+                await producer.send("t", b"seen")
+            assert not caplog.messages
+            for _ in range(3):
+                await producer.send_soon("t", b"unseen")
+                await producer.flush()
+            [said] = caplog.messages
+            assert said.startswith("records were not written, and the program did not check their receipts: 1 records")
+
     caplog.set_level(logging.WARNING, "barnabas.client")
-    async with Producer(cluster, delivery_timeout=2) as producer:
-        await producer.send("t", b"written")
-        brokers.hanging.add(1)
-        with suppress(ClientError):
-            await producer.send("t", b"seen")
-        assert not caplog.messages
-        for _ in range(3):
-            await producer.send_soon("t", b"unseen")
-            await producer.flush()
-        [said] = caplog.messages
-        assert said.startswith("records were not written, and the program did not check their receipts: 1 records")
+    with pytest.raises(barnabas.client.RecordsDropped, match=r"records \(3\)"):
+        await send()
 
 
 ARGUMENTS = {

@@ -122,7 +122,7 @@ def test_a_value_that_would_not_arrive_is_refused(kind, value, reason):
 def test_what_the_class_would_change_is_refused(kind, value, path):
     keys = json_of(kind, is_key=True)
     for serde in (json_of(kind), keys, keys.for_store(is_key=True)):
-        with pytest.raises(ValueError, match=f"^{path}: it would be read back changed"):
+        with pytest.raises(ValueError, match=f"^{path}: (it would be read back changed|a secret)"):
             serde.encode(value)
 
 
@@ -131,6 +131,12 @@ def test_a_key_of_another_type_can_be_looked_up_but_not_sent():
     assert keys.for_store(is_key=True).encode(("a", None)) == b'["a",null]'
     with pytest.raises(ValueError, match="could not read"):
         keys.encode(("a", None))
+
+
+def test_undeclared_json_writes_no_stars_for_a_secret():
+    assert JSON.encode("*" * 10) == b'"**********"'
+    with pytest.raises(ValueError, match=r"^0\.token: "):
+        JSON.encode([Login(token="hunter2")])
 
 
 def test_undeclared_json_refuses_nan():

@@ -70,7 +70,7 @@ def check_kept(sent: Any, arrived: Any, declared: list[inspect.Type]) -> None:
 def is_one_way(value: Any) -> bool:
     """Whether it holds a model that is not meant to read its own JSON. Even that must not write stars for a secret."""
     if _is_secret(value):
-        raise Misfit(_CHANGED)
+        raise Misfit("a secret would be written as stars: give it a serializer, or exclude it")
     found = bool(one_way_fields(value.__class__) or renamed_fields(value.__class__))
     for name, part in (_parts(value) or {}).items():
         try:

@@ -24,6 +24,7 @@ from barnabas.streams.serdes.serde import Serde
 
 T = TypeVar("T")
 
+_STARS: Final = b'"**********"'
 _UNTYPED: Final = msgspec.inspect.multi_type_info([Any, object, dict, list, dict[str, Any]])
 
 
@@ -93,6 +94,8 @@ def _finite(write: Encode) -> Encode:
 
     def encode(value: Any) -> bytes:
         data = write(value)
+        if data.find(_STARS) >= 0:
+            is_one_way(value)  # refuses a secret without a serializer
         try:
             if data.find(b"null") < 0 or not _find_nan_or_infinity(_to_msgpack(value)):
                 return data

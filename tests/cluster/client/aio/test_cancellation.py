@@ -242,3 +242,26 @@ def test_the_error_of_a_callback_ends_the_block(bootstrap):
 
     with pytest.raises(KeyError, match="no state"):
         asyncio.run(main())
+
+
+def test_records_belong_to_the_worker_that_waits_for_the_reading_task(bootstrap):
+    async def main():
+        async def work(reads):
+            for _ in range(reads):
+                await asyncio.wait([asyncio.create_task(consumer.next_batch(1))])
+            has_read.set()
+            await may_end.wait()
+
+        topic, has_read, may_end = await topic_of(bootstrap, 6), asyncio.Event(), asyncio.Event()
+        async with member(bootstrap, topic) as consumer:
+            slow = asyncio.create_task(work(2))
+            await has_read.wait()
+            await asyncio.create_task(consumer.next_batch(1))
+            await consumer.commit()
+            assert await committed(bootstrap, topic) == 1
+            may_end.set()
+            await slow
+            await consumer.commit()
+            assert await committed(bootstrap, topic) == 3
+
+    asyncio.run(main())

@@ -83,6 +83,19 @@ class Card(pydantic.BaseModel, strict=True):
         return number[-4:]
 
 
+class Sealed(pydantic.BaseModel):
+    pin: Annotated[
+        str,
+        pydantic.PlainSerializer(lambda pin: pin and f"#{pin[::-1]}"),
+        pydantic.AfterValidator(lambda pin: pin[:0:-1] if pin.startswith("#") else pin),
+    ] = ""
+    at: Annotated[datetime, pydantic.PlainSerializer(datetime.isoformat)] = datetime.fromisoformat("2020-01-01T00:00Z")
+
+
+class Remark(TypedDict, total=False):
+    note: str
+
+
 @pydantic.dataclasses.dataclass
 class Hidden:
     pin: int = 0
@@ -133,6 +146,7 @@ class Cents:
         Checked(2),
         Card(number="1111", Owner="shop"),
         Hidden(),
+        Sealed(),
         Limited([1, None]),
         Aliased(Count=2),
         OwnInit(Counts={"tea": 2}),
@@ -153,6 +167,8 @@ def test_these_arrive_equal(format, value):
         (Visit(datetime(2020, 1, 1, tzinfo=EAST)), "^day: .*init=False"),
         (Card(number="41111111"), "^number: .*serializer"),
         (Page[Card](items=[Card(codes=["123"])]), "^items.codes.0: "),
+        (Sealed(pin="1234"), "^pin: it would be sent in clear"),
+        (holder(Remark)({"an_aside": "x"}), "^it.an_aside: .*no such key"),
         (Card(Owner="ada"), "^owner: "),
         (holder(Hidden)(Hidden(1)), "^it.pin: "),
         (Aliased(pin=1), "^pin: "),
