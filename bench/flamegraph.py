@@ -31,6 +31,7 @@ COLOURS = {
     "broker": "#e8a87c",
     "storage": "#c38d9e",
     "server": "#f3d17c",
+    "runtime": "#f3d17c",
     "net": "#85cdca",
     "protocol": "#a3c585",
     "client": "#9db4d6",

@@ -12,7 +12,7 @@ from typing import Protocol
 
 import trio
 
-from barnabas.server.environment import Threads, in_thread
+from barnabas.runtime.environment import Threads, in_thread
 from barnabas.storage.disk.disk import StorageError
 
 

@@ -33,16 +33,16 @@ from barnabas.broker.metrics.topics import add_topic_metrics
 from barnabas.broker.parts import BrokerParts
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import MetadataImage
-from barnabas.server.environment import MovableClock
-from barnabas.server.failure import NodeFailure
-from barnabas.server.http.node_listener import bind_pages
-from barnabas.server.logging import get_logger
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.process import StopRequest
+from barnabas.runtime.environment import MovableClock
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.http.node_listener import bind_pages
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.process import StopRequest
 from barnabas.server.startup.voter_checks import missing_role
 
 if TYPE_CHECKING:
-    from barnabas.server.http.server import Answer, Handler, HttpRequest, HttpServer
+    from barnabas.runtime.http.server import Answer, Handler, HttpRequest, HttpServer
 
 log = get_logger("barnabas.broker.broker")
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from barnabas.broker.fetch.replica_selector import RACK_AWARE
 from barnabas.broker.replicas.replica_manager import ReplicaConfig
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.settings.settings import Settings
 
 
 def replica_config(settings: Settings) -> ReplicaConfig:

@@ -41,16 +41,16 @@ from barnabas.metadata.features import supported_features
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.mirrors import KNOWS_LINKS
 from barnabas.metadata.tiered_topics import HAS_BUCKET
-from barnabas.server.environment import Environment, WatchedThreads
+from barnabas.runtime.environment import Environment, WatchedThreads
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.settings.endpoints import inter_broker_listener
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.listeners.node_connections import ChangeableLink, network_to
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.monitoring.unusable_settings import log_unusable_settings
 from barnabas.server.quorum.driver import Quorum
 from barnabas.server.quorum.metadata_log import MetadataLog
 from barnabas.server.quotas.limits import ClientQuotas
-from barnabas.server.settings.endpoints import inter_broker_listener
 from barnabas.server.settings.remote_storage import has_bucket
-from barnabas.server.settings.settings import Settings
+from barnabas.server.settings.unusable_settings import log_unusable_settings
 from barnabas.server.startup.format import controller_listener
 from barnabas.server.timers import Timers
 from barnabas.storage.disk.log_directory import LogDirectory

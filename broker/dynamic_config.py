@@ -19,11 +19,11 @@ from barnabas.broker.reconfiguration import CHANGEABLE, OF_LISTENER, ChangeableS
 from barnabas.metadata.configs import ConfigsImage
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.topic_configs import BrokerConfigs, ConfigSource, effective_config, topic_configs
+from barnabas.runtime.settings.definitions import Definition, node_definitions, value_text
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.authorization.setup import ALLOW_WITHOUT_ACL, SUPER_USERS
-from barnabas.server.settings.definitions import Definition, node_definitions, value_text
 from barnabas.server.settings.log_dirs import own_log_directories
 from barnabas.server.settings.remote_storage import ENABLE, has_bucket
-from barnabas.server.settings.settings import Settings
 from barnabas.server.settings.static_configs import static_configs
 from barnabas.storage.config import LogConfig
 

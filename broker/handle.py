@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Sequence
 
 import msgspec
 
-from barnabas.server.settings.endpoints import ListenerAddress
+from barnabas.runtime.settings.endpoints import ListenerAddress
 
 
 class BrokerHandle(msgspec.Struct, frozen=True):

@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import Final
 
 from barnabas.broker.coordinators.settings import consumer_config, group_config
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.authorization.setup import authorizer
-from barnabas.server.settings.settings import Settings
 
 
 class HandlerConfig:

@@ -10,11 +10,11 @@ from barnabas.broker.lifecycle.early_requests import EarlyRequests
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.reconfiguration import is_limit, is_listeners
 from barnabas.net.addresses import host_port_text
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.listeners.listener import Server
 from barnabas.server.listeners.metrics import add_server_metrics
 from barnabas.server.requests.apis import TELLING_OF_BROKERS
 from barnabas.server.requests.dispatch import ApiTable
-from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.node_checks import check_listeners
 
 

@@ -24,12 +24,12 @@ from barnabas.broker.shares.wiring import ShareDelivery
 from barnabas.broker.tiering.wiring import wire_remote_reads, wire_tier_operations, wire_tiering
 from barnabas.broker.topics.auto_creation import AutoTopicCreation
 from barnabas.broker.transactions.wiring import Transactions
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.authorization.setup import audit_log
-from barnabas.server.environment import Environment
-from barnabas.server.monitoring.metrics import Metrics
 from barnabas.server.quorum.driver import Quorum
 from barnabas.server.quorum.metadata_log import MetadataLog
-from barnabas.server.settings.settings import Settings
 
 
 class BrokerParts(BrokerContext):

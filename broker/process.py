@@ -14,14 +14,14 @@ from barnabas.broker.broker import Broker
 from barnabas.broker.handle import BrokerHandle
 from barnabas.broker.log_directories import LogDirectories
 from barnabas.broker.parts import BrokerParts
-from barnabas.server.environment import Environment, MovableClock
-from barnabas.server.failure import NodeFailure, cause_of
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.process import StopRequest
+from barnabas.runtime.environment import Environment, MovableClock
+from barnabas.runtime.failure import NodeFailure, cause_of
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.process import StopRequest
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.quorum.config import metadata_log_config
 from barnabas.server.quorum.driver import Quorum
 from barnabas.server.quorum.metadata_log import MetadataLog
-from barnabas.server.settings.settings import Settings
 from barnabas.storage.disk.disk import StorageError
 
 __all__ = ["BrokerHandle", "OwnController", "run_broker"]

@@ -17,9 +17,9 @@ import msgspec
 
 from barnabas.client.authentication.jaas import unescaped
 from barnabas.metadata.configs import ConfigsImage
-from barnabas.server.logging import get_logger
-from barnabas.server.settings.provided_values import hidden
-from barnabas.server.settings.settings import CONFIG_PROVIDERS, Settings, SettingsError
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.settings.provided_values import hidden
+from barnabas.runtime.settings.settings import CONFIG_PROVIDERS, Settings, SettingsError
 from barnabas.server.startup.security_checks import KERBEROS_RENEWAL, NO_KERBEROS_RENEWAL, check_security_values
 
 log = get_logger("barnabas.broker.changeable_settings")

@@ -27,7 +27,7 @@ from msgspec.structs import replace
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.kafka_releases import RELEASES
 from barnabas.protocol.messages.index import APIS
-from barnabas.server.http.server import Answer, HttpError, HttpRequest, json_answer, text_answer
+from barnabas.runtime.http.server import Answer, HttpError, HttpRequest, json_answer, text_answer
 from barnabas.server.requests.dispatch import Features
 from barnabas.server.requests.injected_failures import ChosenFailure, ChosenFailures
 
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from barnabas.broker.cleanup.compaction import LogCleaner
     from barnabas.broker.groups.member_connections import MemberConnections
     from barnabas.broker.replicas.replica_manager import ReplicaManager
-    from barnabas.server.environment import MovableClock
+    from barnabas.runtime.environment import MovableClock
     from barnabas.server.requests.dispatch import Api, ApiTable
 
 PREFIX: Final = "/test/"

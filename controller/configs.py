@@ -42,8 +42,8 @@ from barnabas.protocol.messages.incremental_alter_configs import (
     IncrementalAlterConfigsResponse,
 )
 from barnabas.replicated.runtime import Result
+from barnabas.runtime.settings.definitions import node_definitions
 from barnabas.server.settings.client_subscriptions import parse_subscription
-from barnabas.server.settings.definitions import node_definitions
 
 _BROKER_ID: Final = re.compile(r"-?[0-9]{1,10}")
 _LAGS: Final = frozenset({"log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"})

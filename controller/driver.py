@@ -30,13 +30,13 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.replicated.runtime import Runtime
-from barnabas.server.authentication.principal import ANONYMOUS, Principal
+from barnabas.runtime.environment import wall_clock_ms
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.monitoring.metrics import Histogram
+from barnabas.runtime.principal import ANONYMOUS, Principal
 from barnabas.server.due_decisions import DueDecisions
-from barnabas.server.environment import wall_clock_ms
-from barnabas.server.logging import get_logger
-from barnabas.server.monitoring.metrics import Histogram
-from barnabas.server.monitoring.unusable_settings import unusable_settings
 from barnabas.server.requests.throttling import ask_to_pause
+from barnabas.server.settings.unusable_settings import unusable_settings
 
 if TYPE_CHECKING:
     from barnabas.server.quorum.committed_batch import CommittedBatch

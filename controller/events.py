@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from barnabas.controller.partitions.balancer import BalancerDecision
 from barnabas.metadata.cluster import BrokerRegistration, ClusterImage
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.controller.events")
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from barnabas.controller.driver import ControllerDriver
 from barnabas.metadata.image import MetadataImage
-from barnabas.server.monitoring.metrics import Histogram, Metrics
-from barnabas.server.monitoring.unusable_settings import add_unusable_settings_metric, unusable_settings
+from barnabas.runtime.monitoring.metrics import Histogram, Metrics
 from barnabas.server.quorum.driver import Quorum
+from barnabas.server.settings.unusable_settings import add_unusable_settings_metric, unusable_settings
 
 
 class ControllerStatus:

@@ -30,16 +30,18 @@ from barnabas.metadata.features import KRAFT_VERSION, SUPPORTED
 from barnabas.raft import voters
 from barnabas.raft.config import Identity
 from barnabas.raft.voters import ReplicaKey
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.http.node_listener import bind_pages
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.monitoring.metrics import Histogram, Metrics
+from barnabas.runtime.process import StopRequest
+from barnabas.runtime.settings.endpoints import ListenerAddress, controller_listener_names
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.authorization.setup import audit_log, permission_guard
-from barnabas.server.environment import Environment
-from barnabas.server.failure import NodeFailure
-from barnabas.server.http.node_listener import bind_pages
 from barnabas.server.listeners.listener import Server
 from barnabas.server.listeners.metrics import add_server_metrics
 from barnabas.server.listeners.node_connections import network_to
-from barnabas.server.logging import get_logger
-from barnabas.server.monitoring.metrics import Histogram, Metrics
-from barnabas.server.process import StopRequest
 from barnabas.server.quorum.committed_batch import CommittedBatch
 from barnabas.server.quorum.config import bootstrap_servers, metadata_log_config, raft_config, snapshot_limits
 from barnabas.server.quorum.driver import LeaderInfo, Quorum
@@ -48,8 +50,6 @@ from barnabas.server.quorum.image_snapshots import ImageSnapshots
 from barnabas.server.quorum.metadata_directory import note_home
 from barnabas.server.quorum.metadata_log import MetadataLog
 from barnabas.server.requests.dispatch import ApiTable, Features, register_handlers
-from barnabas.server.settings.endpoints import ListenerAddress, controller_listener_names
-from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.format import controller_listener, disks_of
 from barnabas.server.startup.security_checks import check_controllers_login
 from barnabas.server.startup.voter_checks import VOTERS, is_listed_newcomer, refuse_to_wait_for_ever, watch_voters
@@ -60,7 +60,7 @@ from barnabas.storage.disk.log_directory import LogDirectory, WrongDirectory
 
 if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
-    from barnabas.server.http.server import HttpServer
+    from barnabas.runtime.http.server import HttpServer
 
 log = get_logger("barnabas.controller.process")
 

@@ -16,10 +16,10 @@ from barnabas.metadata.records import FeatureRange
 from barnabas.net.transport import Network
 from barnabas.protocol.errors import WireError
 from barnabas.protocol.messages.controller_registration import ControllerRegistrationRequest
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.settings.endpoints import ListenerAddress
 from barnabas.server.listeners.node_connections import connect_node
-from barnabas.server.logging import get_logger
 from barnabas.server.quorum.driver import LeaderInfo
-from barnabas.server.settings.endpoints import ListenerAddress
 
 log = get_logger("barnabas.controller.registration")
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from barnabas.controller.config import BalancerConfig, ControllerConfig, TokenConfig
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.authorization.setup import authorizer
-from barnabas.server.settings.settings import Settings
 from barnabas.server.settings.static_configs import static_configs
 
 

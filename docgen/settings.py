@@ -13,7 +13,7 @@ from barnabas.broker.fetch.replication_throttle import RATES
 from barnabas.broker.reconfiguration import OF_BALANCER, is_listeners
 from barnabas.metadata.group_configs import GroupConfig, group_configs
 from barnabas.metadata.topic_configs import TopicConfig, topic_configs
-from barnabas.server.settings.definitions import Definition, node_definitions, value_text
+from barnabas.runtime.settings.definitions import Definition, node_definitions, value_text
 from docgen import markdown, without_effect
 from docgen.markdown import code
 

@@ -10,7 +10,7 @@ import pytest
 import structlog
 from hypothesis import HealthCheck, settings
 
-from barnabas.server.settings.provided_values import forget_provided
+from barnabas.runtime.settings.provided_values import forget_provided
 
 pytest_plugins = [
     "tests.support.tiers",

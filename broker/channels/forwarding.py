@@ -24,7 +24,7 @@ from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages import response_class
 from barnabas.protocol.messages.envelope import EnvelopeRequest, EnvelopeResponse
 from barnabas.protocol.types import Part
-from barnabas.server.authentication.principal import ANONYMOUS, BROKER, Principal
+from barnabas.runtime.principal import ANONYMOUS, BROKER, Principal
 from barnabas.server.requests.dispatch import Request
 
 _LENGTH_BYTES: Final = 4

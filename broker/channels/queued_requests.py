@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeVar, cast
 
 from barnabas.broker.channels.peer_channels import PeerUnavailable
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.broker.background import Background

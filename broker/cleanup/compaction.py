@@ -20,7 +20,7 @@ import trio
 
 from barnabas.broker.cleanup.compaction_statistics import CleanerCounts, LastRound
 from barnabas.protocol.records.batch import CorruptRecords
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.compaction.cleaner import Cleaning, CleaningAborted
 from barnabas.storage.compaction.plan import Dirt, survey
 from barnabas.storage.disk.disk import StorageError
@@ -30,7 +30,7 @@ from barnabas.storage.segments.index import CorruptIndex
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.replicas.replica_manager import ReplicaManager
-    from barnabas.server.environment import Threads
+    from barnabas.runtime.environment import Threads
     from barnabas.storage.log.partition_log import PartitionLog
 
 log = get_logger("barnabas.broker.log_cleaning")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from barnabas.broker.cleanup.compaction import LogCleaner
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.monitoring.metrics import Metrics
 
 
 def add_cleaner_metrics(metrics: Metrics, cleaner: LogCleaner) -> None:

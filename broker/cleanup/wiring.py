@@ -10,7 +10,7 @@ from barnabas.broker.cleanup.housekeeping import HousekeepingConfig, LogHousekee
 from barnabas.broker.cleanup.metrics import add_cleaner_metrics
 from barnabas.broker.context import BrokerContext
 from barnabas.broker.reconfiguration import PRODUCER_EXPIRATION, is_cleaners, named
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.settings.settings import Settings
 
 _LEAST_BACKOFF: Final = 0.1
 """Seconds. Without a pause the cleaner would take all of the event loop's time."""

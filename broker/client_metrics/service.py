@@ -15,8 +15,8 @@ from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
 from barnabas.protocol.otlp import Point, read_points
 from barnabas.protocol.records.compression import Compression, DecompressionLimitExceeded, decompress
 from barnabas.protocol.types import uuid_text
-from barnabas.server.logging import get_logger
-from barnabas.server.monitoring.metrics import family_of
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.monitoring.metrics import family_of
 from barnabas.server.settings.client_subscriptions import parse_subscription
 
 if TYPE_CHECKING:
@@ -25,11 +25,11 @@ if TYPE_CHECKING:
     from barnabas.broker.metadata.cache import MetadataCache
     from barnabas.metadata.configs import ConfigsImage
     from barnabas.protocol.messages.push_telemetry import PushTelemetryRequest
-    from barnabas.server.environment import Threads
-    from barnabas.server.monitoring.metrics import Metrics
+    from barnabas.runtime.environment import Threads
+    from barnabas.runtime.monitoring.metrics import Metrics
+    from barnabas.runtime.settings.settings import Settings
     from barnabas.server.requests.dispatch import Request
     from barnabas.server.settings.client_subscriptions import Subscription
-    from barnabas.server.settings.settings import Settings
 
 log = get_logger("barnabas.broker.client_metrics.service")
 

@@ -23,7 +23,7 @@ from barnabas.protocol.records.compression import Compression
 from barnabas.replicated.answers import Decision
 from barnabas.replicated.records import RecordCodec
 from barnabas.replicated.stall_grace import CONTACT_SECONDS
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
     from barnabas.metadata.topics import Topic
-    from barnabas.server.environment import Threads
+    from barnabas.runtime.environment import Threads
 
 log = get_logger("barnabas.broker.shards.coordinators")
 

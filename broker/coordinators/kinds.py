@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from barnabas.replicated.groups.events import GroupListener
     from barnabas.replicated.groups.machine import GroupCoordinator
     from barnabas.replicated.transactions.marker_order import MarkerOutbox
-    from barnabas.server.settings.settings import Settings
+    from barnabas.runtime.settings.settings import Settings
 
 
 def group_kind(

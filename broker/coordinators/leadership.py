@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final, Generic
 from barnabas.broker.coordinators.shard import M, Shard, ShardState
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import CorruptRecords
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:

@@ -19,11 +19,11 @@ from barnabas.broker.coordinators.shard import Shard, ShardState
 from barnabas.protocol.errors import MalformedMessage
 from barnabas.protocol.records.batch import CorruptRecords, RecordBatch, end_txn_marker, iter_batches
 from barnabas.replicated.records import CoordinatorRecord, RecordCodec, TransactionEnd
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
-    from barnabas.server.environment import Threads
+    from barnabas.runtime.environment import Threads
 
 log = get_logger("barnabas.broker.shards.loading")
 

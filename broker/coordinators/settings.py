@@ -10,10 +10,10 @@ from barnabas.replicated.groups.config import SHARE_ASSIGNOR, GroupConfig, Share
 from barnabas.replicated.groups.consumer_config import ASSIGNOR_NAMES, Bounded, ConsumerConfig
 from barnabas.replicated.groups.streams_config import STICKY, StreamsConfig
 from barnabas.replicated.transactions.config import TransactionConfig
-from barnabas.server.settings.settings import SettingsError
+from barnabas.runtime.settings.settings import SettingsError
 
 if TYPE_CHECKING:
-    from barnabas.server.settings.settings import Settings
+    from barnabas.runtime.settings.settings import Settings
 
 
 def group_config(settings: Settings) -> GroupConfig:

@@ -40,8 +40,8 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.answers import Decision, Waiter, as_coordinator_error
 from barnabas.replicated.records import CoordinatorRecord
 from barnabas.replicated.runtime import Log, Machine, Runtime
+from barnabas.runtime.logging import get_logger
 from barnabas.server.due_decisions import DueDecisions
-from barnabas.server.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.purgatory import TimedPurgatory

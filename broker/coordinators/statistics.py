@@ -14,12 +14,12 @@ from barnabas.replicated.groups.events import (
     OffsetsExpired,
     Rebalanced,
 )
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.broker.coordinators.coordinators import Coordinators
     from barnabas.replicated.groups.machine import GroupCoordinator
-    from barnabas.server.monitoring.metrics import Metrics, Reading
+    from barnabas.runtime.monitoring.metrics import Metrics, Reading
 
 log = get_logger("barnabas.broker.shards.statistics")
 

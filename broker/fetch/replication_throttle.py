@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping
 from math import inf
 from typing import TYPE_CHECKING, Final
 
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition

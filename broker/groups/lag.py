@@ -19,14 +19,14 @@ from barnabas.broker.groups.partition_ends import NamedPartition, ends_of
 from barnabas.broker.groups.share_offsets import UNKNOWN_LAG, ShareOffsets
 from barnabas.replicated.groups.group import SHARE
 from barnabas.replicated.share_state.values import ShareKey
-from barnabas.server.monitoring.metrics import that_fit
+from barnabas.runtime.monitoring.metrics import that_fit
 
 if TYPE_CHECKING:
     from barnabas.broker.channels.peer_channels import PeerChannels
     from barnabas.broker.coordinators.coordinators import Coordinators
     from barnabas.broker.metadata.cache import MetadataCache
     from barnabas.replicated.groups.machine import GroupCoordinator
-    from barnabas.server.monitoring.metrics import Metrics
+    from barnabas.runtime.monitoring.metrics import Metrics
 
 REFRESH_SECONDS: Final = 10.0
 _WATCHED_SECONDS: Final = 120.0

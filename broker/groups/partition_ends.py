@@ -11,7 +11,7 @@ import trio
 from barnabas.broker.channels.peer_channels import PeerChannels, PeerUnavailable
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage

@@ -22,7 +22,7 @@ from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.share_state.values import NO_COUNT, NO_START_OFFSET, ShareKey, StateSummary
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.broker.channels.peer_channels import PeerChannels

@@ -21,8 +21,8 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.broker_registration import BrokerRegistrationRequest, BrokerRegistrationResponse
+from barnabas.runtime.logging import get_logger
 from barnabas.server.listeners.node_connections import connect_node
-from barnabas.server.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.first_records import FirstRecords
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
     from barnabas.metadata.topics import PartitionKey
     from barnabas.net.transport import Network
-    from barnabas.server.settings.endpoints import ListenerAddress
+    from barnabas.runtime.settings.endpoints import ListenerAddress
 
 log = get_logger("barnabas.broker.lifecycle_driver")
 

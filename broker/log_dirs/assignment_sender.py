@@ -21,7 +21,7 @@ from barnabas.metadata.topics import PartitionKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.assign_replicas_to_dirs import AssignReplicasToDirsResponse
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.log_directory import LogDirectory
 from barnabas.storage.log_dirs.log_manager import LogManager
 

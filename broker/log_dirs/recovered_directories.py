@@ -25,7 +25,7 @@ import trio
 
 from barnabas.broker.replicas.metadata_changes import ReplicaChanges
 from barnabas.metadata.delta import MetadataDelta
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import LogDirectory
 from barnabas.storage.log.blocking_work import Removal
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from barnabas.broker.replicas.replica_manager import ReplicaManager
     from barnabas.metadata.image import MetadataImage
     from barnabas.metadata.topics import PartitionImage
-    from barnabas.server.environment import WatchedThreads
+    from barnabas.runtime.environment import WatchedThreads
 
 log = get_logger("barnabas.broker.returned_directories")
 

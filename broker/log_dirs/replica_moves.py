@@ -16,7 +16,7 @@ import trio
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import CorruptRecords
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.folder_names import FUTURE, mark_of, partition_of
 from barnabas.storage.log_dirs.future_log import FutureLog
@@ -24,7 +24,7 @@ from barnabas.storage.log_dirs.future_log import FutureLog
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.replicas.replica_manager import ReplicaManager
-    from barnabas.server.environment import Threads
+    from barnabas.runtime.environment import Threads
     from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.log.blocking_work import Removal
 

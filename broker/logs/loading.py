@@ -12,8 +12,8 @@ import trio
 
 from barnabas.broker.logs.deletion import Removals
 from barnabas.protocol.types import ZERO_UUID
-from barnabas.server.environment import Threads, in_thread
-from barnabas.server.logging import get_logger
+from barnabas.runtime.environment import Threads, in_thread
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.folder_names import DELETED, STRAY

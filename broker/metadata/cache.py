@@ -18,7 +18,7 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 
 if TYPE_CHECKING:
-    from barnabas.server.settings.endpoints import ListenerAddress
+    from barnabas.runtime.settings.endpoints import ListenerAddress
 
 Subscriber: TypeAlias = Callable[[MetadataImage, MetadataDelta], None]
 

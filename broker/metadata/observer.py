@@ -12,13 +12,13 @@ from barnabas.broker.log_directories import LogDirectories
 from barnabas.broker.metadata.loader import MetadataLoader
 from barnabas.raft.config import Identity
 from barnabas.raft.voters import ReplicaKey
-from barnabas.server.environment import Environment
-from barnabas.server.failure import NodeFailure
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.listeners.node_connections import network_to
 from barnabas.server.quorum.config import bootstrap_servers, raft_config, snapshot_limits
 from barnabas.server.quorum.driver import LeaderInfo, Quorum
 from barnabas.server.quorum.metadata_log import MetadataLog
-from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.format import controller_listener
 from barnabas.storage.disk.disk import StorageError
 

@@ -29,7 +29,7 @@ import trio
 from barnabas.broker.channels.peer_channels import PeerChannels, PeerUnavailable
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.types import METADATA_TOPIC_UUID
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.server.quorum.committed_batch import committed_batch
 from barnabas.server.quorum.driver import Quorum
 from barnabas.server.quorum.metadata_log import whole_batches

@@ -7,10 +7,10 @@ from barnabas.broker.lifecycle.heartbeats import BrokerLifecycle, BrokerState
 from barnabas.broker.log_dirs.assignments import DirectoryAssignments
 from barnabas.broker.logs.loading import LoadProgress
 from barnabas.broker.metadata.cache import MetadataCache
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.monitoring.unusable_settings import add_unusable_settings_metric, unusable_settings
+from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.server.quorum.driver import Quorum
 from barnabas.server.requests.dispatch import ApiTable
+from barnabas.server.settings.unusable_settings import add_unusable_settings_metric, unusable_settings
 
 
 class BrokerStatus:

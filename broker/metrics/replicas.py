@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from barnabas.broker.replicas.replica_manager import ReplicaManager
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.storage.disk.disk import StorageError
 
 

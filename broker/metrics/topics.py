@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from barnabas.server.monitoring.metrics import family_of, that_fit
+from barnabas.runtime.monitoring.metrics import family_of, that_fit
 
 if TYPE_CHECKING:
     from prometheus_client.metrics_core import Metric
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.partitions.statistics import TopicStatistics
     from barnabas.broker.replicas.replica_manager import ReplicaManager
-    from barnabas.server.monitoring.metrics import Metrics
+    from barnabas.runtime.monitoring.metrics import Metrics
 
 
 _TOPICS_AT_ONCE: Final = 100

@@ -15,7 +15,7 @@ from barnabas.broker.channels.controller_channel import ControllerChannel, Contr
 from barnabas.broker.partitions.isr import IsrChange
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_partition import AlterPartitionRequest, AlterPartitionResponse
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.broker.alter_partition")
 

@@ -16,7 +16,7 @@ from barnabas.broker.channels.controller_channel import ControllerUnavailable
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.allocate_producer_ids import AllocateProducerIdsRequest, AllocateProducerIdsResponse
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.broker.producer_ids")
 

@@ -27,8 +27,8 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import COMPRESSION_MASK, RecordBatch
 from barnabas.protocol.records.compression import COMPRESSOR, DECOMPRESSORS
 from barnabas.protocol.records.loops import COMPILED
-from barnabas.server.environment import Threads
-from barnabas.server.late_imports import import_late
+from barnabas.runtime.environment import Threads
+from barnabas.runtime.late_imports import import_late
 from barnabas.storage.log.validator import OverBudget, ProduceRules, validate_batch
 
 Then: TypeAlias = Callable[[RecordBatch | WireError], None]

@@ -17,9 +17,9 @@ import trio
 from barnabas.broker.produce.schema_ids import Claim, claims_of, record_names, wrong
 from barnabas.client.errors import ClientError, ConfigurationError, SchemaRegistryError
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.server.logging import get_logger
-from barnabas.server.settings.provided_values import hidden
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.settings.provided_values import hidden
+from barnabas.runtime.settings.settings import Settings, SettingsError
 
 if TYPE_CHECKING:
     import random

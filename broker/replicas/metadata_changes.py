@@ -23,7 +23,7 @@ from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.metadata.records import ResourceType
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.types import ZERO_UUID
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:

@@ -37,7 +37,7 @@ from barnabas.broker.partitions.statistics import ReplicaStatistics
 from barnabas.broker.partitions.used_buckets import UsedBuckets
 from barnabas.broker.restore.agreed_offsets import CertainEnds
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.server.timers import TimerSource
 from barnabas.storage.disk.disk import LogSlice, StorageError
 

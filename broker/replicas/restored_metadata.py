@@ -25,7 +25,7 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_partition import AlterPartitionRequest, AlterPartitionResponse
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.server.quorum.commit_checkpoint import CommittedNote
 from barnabas.storage.disk.disk import StorageError
 
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
     from barnabas.metadata.topics import PartitionImage
     from barnabas.raft.log_view import EpochOffset
-    from barnabas.server.environment import Threads
+    from barnabas.runtime.environment import Threads
     from barnabas.server.quorum.metadata_log import MetadataLog
 
 log = get_logger("barnabas.broker.restored_metadata")

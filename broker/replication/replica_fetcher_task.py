@@ -47,8 +47,8 @@ from barnabas.broker.replication.replica_fetcher import (
 from barnabas.client.network.connection import ClientConnection, ConnectionLost, Reply
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
 from barnabas.protocol.messages.fetch import FetchResponse
+from barnabas.runtime.logging import get_logger
 from barnabas.server.listeners.node_connections import NOT_A_NODE, connect_node
-from barnabas.server.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from barnabas.broker.metadata.lost_leaders import LostLeaders
 from barnabas.broker.partitions.alter_partition import AlterPartitionSender
 from barnabas.broker.replication.replica_fetcher import FetchLimits
 from barnabas.broker.replication.replica_fetcher_task import ReplicaFetchers
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.settings.settings import Settings
 
 _LOST_LEADER_SECONDS: Final = 1.5
 """Other leaders are elected within this time: after the grace period, or after a new controller's first second."""

@@ -22,8 +22,8 @@ from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.share_state.batches import joined
 from barnabas.replicated.share_state.calls import Call, Delete, Initialize, Outcome, Read, Summarize, Write
-from barnabas.server.late_imports import import_late
-from barnabas.server.logging import get_logger
+from barnabas.runtime.late_imports import import_late
+from barnabas.runtime.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.broker.channels.queued_requests import Peers

@@ -13,7 +13,7 @@ from barnabas.protocol.records.compression import Compression
 from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.records import SHARE_STATES
 from barnabas.replicated.share_state.values import ShareKey
-from barnabas.server.late_imports import import_late
+from barnabas.runtime.late_imports import import_late
 
 if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from barnabas.broker.topics.auto_creation import AutoTopicCreation
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
-    from barnabas.server.monitoring.metrics import Metrics
+    from barnabas.runtime.monitoring.metrics import Metrics
 
 
 class ShareStateParts:

@@ -25,7 +25,7 @@ from barnabas.broker.shares.letter_batches import Letters, Source, build_letters
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import LogSlice, StorageError
 
 if TYPE_CHECKING:

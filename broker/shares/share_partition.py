@@ -24,7 +24,7 @@ from barnabas.metadata.log_cuts import Cut, cuts_after
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.replicated.share_state.values import NO_START_OFFSET, ShareKey, ShareState, StateWrite
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import LogSlice, StorageError
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.reconfiguration import DEAD_LETTER_CREATION, DEAD_LETTER_PREFIX
 from barnabas.broker.shares.statistics import KINDS, ShareStatistics
-from barnabas.server.late_imports import import_late
+from barnabas.runtime.late_imports import import_late
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from barnabas.broker.coordinators.share_states import ShareStates
     from barnabas.broker.shares.shares import Shares
     from barnabas.replicated.share_state.values import ShareKey
-    from barnabas.server.monitoring.metrics import Metrics
-    from barnabas.server.settings.settings import Settings
+    from barnabas.runtime.monitoring.metrics import Metrics
+    from barnabas.runtime.settings.settings import Settings
 
 
 class ShareDelivery:

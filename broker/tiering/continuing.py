@@ -20,7 +20,7 @@ from barnabas.broker.tiering.local_retention import is_trusted, replica_of, sett
 from barnabas.broker.tiering.resources import Superseded
 from barnabas.broker.tiering.uploads import new_name, segments_after, upload
 from barnabas.metadata.records import LeaderRecoveryState
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.server.remote_batches import producers_before, read_batches
 from barnabas.storage.producers.state import ProducerStates
 from barnabas.storage.remote import decisions

@@ -16,7 +16,7 @@ import trio
 
 from barnabas.broker.tiering.descriptions import dated
 from barnabas.protocol.types import parse_uuid, uuid_text
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.bucket.errors import BucketError
 from barnabas.storage.disk.checkpoint import CorruptCheckpoint, format_checkpoint, parse_checkpoint
 from barnabas.storage.disk.disk import StorageError
@@ -28,7 +28,7 @@ from barnabas.storage.remote.topic import TopicDescription
 if TYPE_CHECKING:
     from barnabas.broker.metadata.loader import DeletedTopic
     from barnabas.broker.tiering.resources import Resources
-    from barnabas.server.async_bucket import AsyncBucket
+    from barnabas.runtime.async_bucket import AsyncBucket
 
 log = get_logger("barnabas.broker.tiering")
 

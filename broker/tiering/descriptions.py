@@ -15,7 +15,7 @@ from barnabas.storage.remote.topic import TopicDescription
 
 if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
-    from barnabas.server.async_bucket import AsyncBucket
+    from barnabas.runtime.async_bucket import AsyncBucket
 
 
 class Descriptions:

@@ -13,7 +13,7 @@ from barnabas.broker.channels.controller_channel import ControllerUnavailable
 from barnabas.broker.restore.leader_claims import LEAP
 from barnabas.broker.tiering.other_replicas import follows
 from barnabas.protocol.messages.alter_partition import AlterPartitionRequest
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition

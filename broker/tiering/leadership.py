@@ -34,7 +34,7 @@ from barnabas.broker.tiering.uploads import (
     upload,
     upload_again,
 )
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.bucket.errors import BucketError
 from barnabas.storage.log.leader_epochs import LeaderEpochs
 from barnabas.storage.remote import decisions

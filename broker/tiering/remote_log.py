@@ -17,7 +17,7 @@ from barnabas.storage.remote.segments import Page, PageNeeded, PageReference, Pa
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
-    from barnabas.server.async_bucket import AsyncBucket
+    from barnabas.runtime.async_bucket import AsyncBucket
 
 T = TypeVar("T")
 

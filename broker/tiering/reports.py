@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
 from barnabas.protocol.log_dirs import LogDirsAnswer
-from barnabas.server.monitoring.metrics import family_of, that_fit
+from barnabas.runtime.monitoring.metrics import family_of, that_fit
 
 if TYPE_CHECKING:
     from prometheus_client.metrics_core import Metric

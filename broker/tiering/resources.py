@@ -15,14 +15,14 @@ from barnabas.broker.fetch.replication_throttle import Throttle
 from barnabas.broker.reconfiguration import REMOTE_COPIERS, REMOTE_COPY_RATE, named
 from barnabas.broker.tiering.descriptions import Descriptions
 from barnabas.broker.tiering.statistics import TopicCounters
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:
     from barnabas.broker.channels.peer_channels import PeerChannels
     from barnabas.broker.context import BrokerContext
     from barnabas.broker.partitions.partition import Partition
-    from barnabas.server.async_bucket import AsyncBucket
+    from barnabas.runtime.async_bucket import AsyncBucket
 
 log = get_logger("barnabas.broker.tiering")
 

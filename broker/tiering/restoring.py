@@ -16,7 +16,7 @@ from barnabas.broker.tiering.continuing import go_on_from
 from barnabas.broker.tiering.remote_log import REMOTE_ERRORS
 from barnabas.metadata.records import ResourceType
 from barnabas.metadata.restored_topics import RESTORE_SOURCE
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.producers.state import ProducerStates
 

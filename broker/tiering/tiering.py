@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
-    from barnabas.server.async_bucket import AsyncBucket
+    from barnabas.runtime.async_bucket import AsyncBucket
 
 _CHECKS_AT_ONCE: Final = 100
 

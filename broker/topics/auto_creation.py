@@ -20,8 +20,8 @@ from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.topic_names import SHARE_STATE_TOPIC, reason_invalid
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
-from barnabas.server.logging import get_logger
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.settings.settings import Settings
 
 if TYPE_CHECKING:
     from barnabas.server.audit.log import AuditLog

@@ -13,7 +13,7 @@ from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest
 
 if TYPE_CHECKING:
-    from barnabas.server.settings.settings import Settings
+    from barnabas.runtime.settings.settings import Settings
 
 OFFSETS_TOPIC: Final = "__consumer_offsets"
 TRANSACTIONS_TOPIC: Final = "__transaction_state"

@@ -9,7 +9,7 @@ from barnabas.broker.channels.queued_requests import QueuedRequests
 from barnabas.protocol.errors import WireError
 from barnabas.replicated.answers import OnceWaiter, Waiter
 from barnabas.replicated.transactions.marker_queue import LeaderOf, MarkerQueue
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.broker.background import Background

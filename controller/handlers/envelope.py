@@ -16,8 +16,8 @@ from barnabas.protocol.framing import RequestHeader
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.envelope import EnvelopeRequest, EnvelopeResponse
 from barnabas.protocol.types import Part
-from barnabas.server.authentication.principal import BROKER, Principal
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.principal import BROKER, Principal
 from barnabas.server.requests.apis import FORWARDED
 from barnabas.server.requests.dispatch import Api, ApiTable, Request
 

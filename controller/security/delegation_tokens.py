@@ -29,7 +29,7 @@ from barnabas.protocol.messages.expire_delegation_token import (
 from barnabas.protocol.messages.renew_delegation_token import RenewDelegationTokenRequest, RenewDelegationTokenResponse
 from barnabas.protocol.types import uuid_text
 from barnabas.replicated.runtime import Result
-from barnabas.server.authentication.principal import ANONYMOUS, BROKER, Principal
+from barnabas.runtime.principal import ANONYMOUS, BROKER, Principal
 
 Decision: TypeAlias = Result[MetadataRecord, CreateDelegationTokenResponse]
 

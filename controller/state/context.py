@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from barnabas.controller.state.mutation_quota import Mutations
-from barnabas.server.authentication.principal import ANONYMOUS, Principal
+from barnabas.runtime.principal import ANONYMOUS, Principal
 
 
 class RequestContext(msgspec.Struct, frozen=True):

@@ -12,9 +12,9 @@ from barnabas.kube.api.objects import OPERATOR, Key
 from barnabas.kube.api.transport import Response
 from barnabas.kube.runtime.metrics import add_metrics
 from barnabas.net.transport import TcpNetwork
-from barnabas.server.http.node_pages import probe_pages, show
-from barnabas.server.http.server import HttpServer
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.http.node_pages import probe_pages, show
+from barnabas.runtime.http.server import HttpServer
+from barnabas.runtime.monitoring.metrics import Metrics
 from tests.support.deploy.prometheus import watching
 from tests.support.kube.memory import MemoryApi
 from tests.support.kube.notes import Notes, note

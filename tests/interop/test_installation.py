@@ -18,7 +18,7 @@ import sys
 
 import barnabas.cli.main
 from barnabas.client.blocking import Consumer, Producer
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.settings.settings import Settings
 from barnabas.testing import cluster
 
 with cluster(brokers=1, controllers=1) as running:

@@ -10,7 +10,7 @@ import kubernetes_validate
 import pytest
 import yaml
 
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.startup.node_checks import check_node
 from tests.support.deploy.chart import CHART, CLUSTER_ID, SERVICES, WITH_SERVICES, ZONE, helm, of_kind, pods, render
 

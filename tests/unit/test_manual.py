@@ -11,7 +11,7 @@ import pytest
 from docgen import DOCS, ROOT, markdown, navigation, python_api, settings
 from docgen.pages import GENERATED
 
-from barnabas.server.settings.definitions import node_definitions
+from barnabas.runtime.settings.definitions import node_definitions
 
 MANUAL = sorted(DOCS.rglob("*.md"))
 PAGES = [*MANUAL, *sorted(ROOT.glob("*.md"))]

@@ -16,8 +16,8 @@ from barnabas.broker.replicas.replica_manager import ReplicaManager
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.log_dirs import LogDirsAnswer
 from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest
-from barnabas.server.environment import Threads
-from barnabas.server.logging import get_logger
+from barnabas.runtime.environment import Threads
+from barnabas.runtime.logging import get_logger
 from barnabas.server.requests.dispatch import Handler, Request
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import LogDirectory

@@ -27,8 +27,8 @@ from barnabas.protocol.messages.incremental_alter_configs import (
     IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResponse,
 )
+from barnabas.runtime.settings.definitions import node_definitions, value_text
 from barnabas.server.requests.dispatch import Handler, Request
-from barnabas.server.settings.definitions import node_definitions, value_text
 
 AlterRequest: TypeAlias = AlterConfigsRequest | IncrementalAlterConfigsRequest
 AlterResource: TypeAlias = (

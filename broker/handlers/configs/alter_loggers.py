@@ -6,8 +6,8 @@ from barnabas.broker.dynamic_config import parse_broker_id
 from barnabas.metadata.configs import AlterOperation
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
-from barnabas.server.log_levels import LEVELS, ROOT
-from barnabas.server.logging import can_change_levels, get_logger, levels
+from barnabas.runtime.log_levels import LEVELS, ROOT
+from barnabas.runtime.logging import can_change_levels, get_logger, levels
 
 log = get_logger("barnabas.broker.handlers.alter_loggers")
 

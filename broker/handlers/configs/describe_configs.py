@@ -30,10 +30,10 @@ from barnabas.metadata.topic_configs import ConfigSource, TopicConfig, listed_co
 from barnabas.metadata.topic_names import reason_invalid
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResponse
-from barnabas.server.logging import can_change_levels, levels
-from barnabas.server.monitoring.unusable_settings import explain
+from barnabas.runtime.logging import can_change_levels, levels
+from barnabas.runtime.settings.definitions import value_text
 from barnabas.server.requests.dispatch import Handler, Request
-from barnabas.server.settings.definitions import value_text
+from barnabas.server.settings.unusable_settings import explain
 from barnabas.server.startup.initial_users import SETTING as FIRST_USERS
 from barnabas.server.startup.initial_users import doubtful_salts
 

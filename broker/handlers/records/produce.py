@@ -36,7 +36,7 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.records.batch import PRODUCER_OFFSET, RecordBatch, looks_transactional
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.server.requests.dispatch import Handler, Request
 from barnabas.storage.log.validator import RejectedRecords, only_batch
 

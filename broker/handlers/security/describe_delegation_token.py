@@ -12,7 +12,7 @@ from barnabas.protocol.messages.describe_delegation_token import (
     DescribeDelegationTokenRequest,
     DescribeDelegationTokenResponse,
 )
-from barnabas.server.authentication.principal import ANONYMOUS
+from barnabas.runtime.principal import ANONYMOUS
 from barnabas.server.requests.dispatch import Handler, Request
 
 

@@ -22,7 +22,7 @@ from barnabas.client.offsets import ask_for_offsets
 from barnabas.metadata.mirror_records import MirrorLinkRecord, MirrorState, StopReason
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.types import ZERO_UUID
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.broker.mirror")
 

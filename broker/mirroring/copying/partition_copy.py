@@ -29,7 +29,7 @@ from barnabas.broker.partitions.partition import Partition
 from barnabas.broker.replicas.replica_manager import ReplicaManager
 from barnabas.metadata.mirror_records import MirrorPartitionRecord, MirrorState, MirrorTopicRecord, StopReason
 from barnabas.protocol.records.batch import RecordBatch
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 
 log = get_logger("barnabas.broker.mirror")

@@ -24,7 +24,7 @@ from barnabas.client.offsets import Place, list_offsets
 from barnabas.metadata.mirror_records import MirrorLinkRecord, MirrorState, StopReason
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.sync_mirror_link import SyncMirrorLinkResponse
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.server.mirror_selection import Selection
 
 log = get_logger("barnabas.broker.mirror_follower")

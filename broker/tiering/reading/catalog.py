@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 import trio
 from msgspec.structs import replace
 
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.bucket.errors import BucketError, Missing
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.remote.documents import DamagedObject

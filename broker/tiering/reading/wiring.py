@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from barnabas.broker.fetch.replication_throttle import Throttle
 from barnabas.broker.reconfiguration import REMOTE_READS
 from barnabas.broker.tiering.reading.statistics import ReadStatistics
-from barnabas.server.late_imports import import_late
+from barnabas.runtime.late_imports import import_late
 
 if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from barnabas.broker.tiering.reading.reader import BucketReader
     from barnabas.broker.tiering.remote_log import RemoteLog
     from barnabas.protocol.errors import WireError
-    from barnabas.server.settings.settings import Settings
+    from barnabas.runtime.settings.settings import Settings
 
 
 class RemoteReads:

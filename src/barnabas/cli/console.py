@@ -58,7 +58,7 @@ def console(
     if (advice := missing_extra()) is not None:
         raise CommandError(advice)
     from barnabas.console import program, properties  # noqa: PLC0415 - needs the extra `console`
-    from barnabas.server.service.program import Service, run_service  # noqa: PLC0415 - 0.2 s of the help
+    from barnabas.service.program import Service, run_service  # noqa: PLC0415 - 0.2 s of the help
 
     profiles = list(dict.fromkeys([*(profile or ()), *(profile_names() if all_profiles else ())]))
     if all_profiles and not profiles:

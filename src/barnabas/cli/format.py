@@ -16,8 +16,8 @@ from barnabas.cli.terminal.output import show_json
 from barnabas.cli.terminal.wrapping import say
 from barnabas.net.transport import TcpNetwork
 from barnabas.protocol.types import random_uuid, uuid_text
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.quorum.metadata_directory import metadata_home
-from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.format import controller_listener, format_directory, parse_initial_controllers
 from barnabas.server.startup.initial_users import parse_first_user, random_salt
 from barnabas.server.startup.running_quorum import refuse_to_revive_a_voter
@@ -25,7 +25,7 @@ from barnabas.storage.disk.checkpoint import META_PROPERTIES
 
 if TYPE_CHECKING:
     from barnabas.metadata.records import MetadataRecord
-    from barnabas.server.settings.settings import Settings
+    from barnabas.runtime.settings.settings import Settings
 
 app = noun()
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from barnabas.client.text_files import UnreadableText, read_text
-from barnabas.server.settings.properties import parse_properties
+from barnabas.runtime.settings.properties import parse_properties
 
 
 @dataclass(frozen=True, slots=True)

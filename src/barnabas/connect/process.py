@@ -20,14 +20,14 @@ from barnabas.connect.rest.app import Api
 from barnabas.connect.rest.connectors import initial_target
 from barnabas.connect.runtime.plugins import PluginError, Plugins
 from barnabas.connect.runtime.worker import Worker
-from barnabas.server.failure import NodeFailure
-from barnabas.server.logging import get_logger
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.settings.settings import SettingsError
-from barnabas.web.server import WebServer
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.settings.settings import SettingsError
+from barnabas.service.web.server import WebServer
 
 if TYPE_CHECKING:
-    from barnabas.server.tls import TlsListener
+    from barnabas.runtime.tls import TlsListener
 
 log = get_logger("barnabas.connect")
 

@@ -10,9 +10,9 @@ from barnabas.connect.connector_files import ConnectorFile, read_connector_file
 from barnabas.connect.process import running_worker
 from barnabas.connect.properties import VOCABULARY, read_settings
 from barnabas.connect.runtime.worker import Worker
-from barnabas.server.process import report
-from barnabas.server.service.program import Service, run_service
-from barnabas.server.settings.settings import SettingsError
+from barnabas.runtime.process import report
+from barnabas.runtime.settings.settings import SettingsError
+from barnabas.service.program import Service, run_service
 
 
 def run(

@@ -8,8 +8,8 @@ from typing import Final
 
 from barnabas.connect.herder.settings import HerderSettings
 from barnabas.connect.rest import settings as rest
-from barnabas.server.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary, process_settings
-from barnabas.server.settings.settings import Settings, SettingsError, unknown_setting
+from barnabas.runtime.settings.settings import Settings, SettingsError, unknown_setting
+from barnabas.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary, process_settings
 
 _OF_GROUPS: Final = (
     "group.id",

@@ -13,11 +13,11 @@ from barnabas.console.frame import Area
 from barnabas.console.frame.app import make_app
 from barnabas.console.frame.state import Console, Entry
 from barnabas.console.settings import ClusterSettings, ConsoleSettings, name_for
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.web.server import WebServer
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.service.web.server import WebServer
 
 if TYPE_CHECKING:
-    from barnabas.server.tls import TlsListener
+    from barnabas.runtime.tls import TlsListener
 
 
 async def run_console(

@@ -11,10 +11,10 @@ from barnabas.client.background import Background
 from barnabas.console.process import run_console
 from barnabas.console.properties import VOCABULARY, read_settings
 from barnabas.console.settings import ClusterSettings, ConsoleSettings
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.service.program import Service, run_service
-from barnabas.server.service.sources import process_settings, refuse_two_spellings
-from barnabas.server.tls import TlsListener
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.tls import TlsListener
+from barnabas.service.program import Service, run_service
+from barnabas.service.sources import process_settings, refuse_two_spellings
 
 
 def run(config: Path, overrides: Sequence[str], *, channel: int | None = None) -> int:

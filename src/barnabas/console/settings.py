@@ -8,7 +8,7 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any
 
 from barnabas.net.addresses import host_of, is_loopback
-from barnabas.web.settings import WebSettings
+from barnabas.service.web.settings import WebSettings
 
 if TYPE_CHECKING:
     from barnabas.registry.rest.login import User

@@ -12,7 +12,7 @@ from typing import cast
 from barnabas.local.errors import CertificateError, LayoutError, NodeDidNotStart
 from barnabas.local.layout import Layout
 from barnabas.local.run import Owner, run
-from barnabas.server.settings.settings import SettingsError
+from barnabas.runtime.settings.settings import SettingsError
 
 
 def main(arguments: Sequence[str]) -> None:

@@ -18,14 +18,14 @@ from msgspec.structs import replace
 from barnabas.broker.log_directories import LogDirectories
 from barnabas.broker.process import BrokerHandle, run_broker
 from barnabas.controller.process import ControllerHandle, MetadataHome, run_controller
-from barnabas.server.environment import Environment
-from barnabas.server.failure import cause_of
-from barnabas.server.http.node_listener import bind_pages
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.process import StopRequest
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.failure import cause_of
+from barnabas.runtime.http.node_listener import bind_pages
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.process import StopRequest
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.quorum.driver import Quorum
 from barnabas.server.settings.roles import parts_of
-from barnabas.server.settings.settings import Settings
 from barnabas.storage.disk.checkpoint import MetaProperties
 
 

@@ -19,11 +19,11 @@ from typing import Final
 from barnabas.net.addresses import parse_host_port
 from barnabas.net.http.blocking import ask
 from barnabas.net.http.conversation import Request
-from barnabas.server.process import EXIT_FAILED, report
-from barnabas.server.settings.endpoints import controller_listener_names, http_address
+from barnabas.runtime.process import EXIT_FAILED, report
+from barnabas.runtime.settings.endpoints import controller_listener_names, http_address
+from barnabas.runtime.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.variables import KAFKA_PREFIX, kafka_variables
 from barnabas.server.settings.log_dirs import log_directories
-from barnabas.server.settings.settings import Settings, SettingsError
-from barnabas.server.settings.variables import KAFKA_PREFIX, kafka_variables
 from barnabas.storage.disk.checkpoint import META_PROPERTIES
 
 MOUNTED: Final = Path("/mnt/shared/config/server.properties")

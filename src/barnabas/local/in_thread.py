@@ -29,11 +29,11 @@ from barnabas.net.descriptors import raise_limit
 from barnabas.net.real_clock import RealClock
 from barnabas.net.transport import BACKLOG, Listener, Network, TcpNetwork, Transport
 from barnabas.protocol.types import random_uuid, uuid_text
-from barnabas.server.environment import Environment
-from barnabas.server.failure import cause_of
-from barnabas.server.logging import set_up_embedded
-from barnabas.server.process import StopRequest
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.failure import cause_of
+from barnabas.runtime.logging import set_up_embedded
+from barnabas.runtime.process import StopRequest
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.startup.format import format_directory
 from barnabas.storage.disk.disk import Disk
 from barnabas.storage.disk.real_disk import RealDisk

@@ -17,22 +17,22 @@ from barnabas.controller.process import ControllerHandle, run_controller
 from barnabas.local.both_roles import run_both_roles
 from barnabas.protocol import codec
 from barnabas.protocol.first_messages import FIRST_MESSAGES
-from barnabas.server import logging
-from barnabas.server.environment import Environment
-from barnabas.server.process import NodeProcess, report, run_process
+from barnabas.runtime import logging
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.process import NodeProcess, report, run_process
+from barnabas.runtime.settings.settings import Settings, SettingsError
+from barnabas.runtime.supervised import tell_supervisor, watch_supervisor
+from barnabas.runtime.systemd import keep_systemd_informed
 from barnabas.server.settings.roles import Role, parts_of
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.auto_format import format_at_first_start
 from barnabas.server.startup.node_checks import check_node, notes
-from barnabas.server.supervised import tell_supervisor, watch_supervisor
-from barnabas.server.systemd import keep_systemd_informed
 
 log = logging.get_logger("barnabas.cli.node")
 
 Handle: TypeAlias = BrokerHandle | ControllerHandle
 
 # The modules that nodes import lazily.
-LATE_IMPORTS: Final = ("cramjam", "encodings.idna", "barnabas.server.http.node_pages")
+LATE_IMPORTS: Final = ("cramjam", "encodings.idna", "barnabas.runtime.http.node_pages")
 
 
 def run_node(

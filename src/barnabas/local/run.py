@@ -23,10 +23,10 @@ from barnabas.metadata.records import MetadataRecord
 from barnabas.net.descriptors import raise_limit
 from barnabas.protocol.types import random_uuid
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
-from barnabas.server.failure import NodeFailure
-from barnabas.server.process import EXIT_FAILED
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.process import EXIT_FAILED
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.settings.roles import Role
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.format import format_directory
 from barnabas.storage.disk.checkpoint import META_PROPERTIES
 

@@ -11,7 +11,7 @@ from barnabas.client.errors import BrokerError
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.events import Notice, Report
 from barnabas.operations.reassignment.throttles import RATES
-from barnabas.server.settings.definitions import node_definitions
+from barnabas.runtime.settings.definitions import node_definitions
 
 _DISK_RATE: Final = "replica.alter.log.dirs.io.max.bytes.per.second"
 _OF_LISTENER: Final = "listener.name."

@@ -4,6 +4,6 @@ For example, a producer registers the schema of its records. `decisions` chooses
 `_schemas`, and every node of the registry replays it into its `state`. Consumers then ask any node for the schema with
 that id.
 
-It builds on `barnabas.client`, and on the HTTP, settings and process code of `barnabas.server`. It does not depend on
+It builds on `barnabas.client`, and on the HTTP, settings and process code of `barnabas.runtime`. It does not depend on
 the broker's code.
 """

@@ -28,14 +28,14 @@ from barnabas.registry.rest.response_cache import KeptAnswers
 from barnabas.registry.settings import RegistrySettings
 from barnabas.registry.state import State
 from barnabas.registry.workers import Workers
-from barnabas.server.failure import NodeFailure
-from barnabas.server.http.node_pages import probe_pages, show
-from barnabas.server.http.server import Answer, Handler, HttpLimits, HttpRequest, HttpServer
-from barnabas.server.logging import get_logger
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.http.node_pages import probe_pages, show
+from barnabas.runtime.http.server import Answer, Handler, HttpLimits, HttpRequest, HttpServer
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.monitoring.metrics import Metrics
 
 if TYPE_CHECKING:
-    from barnabas.server.tls import TlsListener
+    from barnabas.runtime.tls import TlsListener
 
 log = get_logger("barnabas.registry.process")
 

@@ -26,12 +26,12 @@ from barnabas.registry.settings import (
     read_settings,
     security_of_store,
 )
-from barnabas.server.failure import NodeFailure
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.service.program import Service, run_service
-from barnabas.server.service.sources import process_settings, refuse_two_spellings
-from barnabas.server.settings.settings import SettingsError
-from barnabas.server.tls import TlsListener
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.settings.settings import SettingsError
+from barnabas.runtime.tls import TlsListener
+from barnabas.service.program import Service, run_service
+from barnabas.service.sources import process_settings, refuse_two_spellings
 
 
 def run(config: Path, overrides: Sequence[str], *, channel: int | None = None) -> int:

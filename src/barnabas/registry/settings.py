@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 from barnabas.client.authentication.jaas_file import JAAS_FILE, jaas_section
 from barnabas.net.addresses import parse_host_port
 from barnabas.registry.compatibility import LEVELS
-from barnabas.server.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary
-from barnabas.server.settings.settings import unknown_setting
+from barnabas.runtime.settings.settings import unknown_setting
+from barnabas.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary
 
 STORE: Final = "kafkastore."
 """The prefix of the settings for connecting to Kafka, as in `kafkastore.security.protocol`."""

@@ -9,7 +9,7 @@ from typing import Final, TypeVar
 import trio
 
 from barnabas.registry.long_work import LongWork, Results
-from barnabas.server.environment import Threads, in_thread
+from barnabas.runtime.environment import Threads, in_thread
 
 T = TypeVar("T")
 

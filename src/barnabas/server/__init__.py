@@ -1,6 +1,4 @@
-"""What brokers and controllers share: listeners, requests, logins, permissions, settings, the quorum's shell and
-monitoring.
+"""What brokers and controllers share: listeners, requests, logins, permissions, and the quorum's shell.
 
-It may use `client`, `replicated`, `raft`, `storage`, `metadata`, `net` and `protocol`. It never imports `broker` or
-`controller`.
+It never imports `broker` or `controller`, and no service imports it.
 """

@@ -10,7 +10,7 @@ from barnabas.storage.producers.state import CorruptSnapshot, ProducerStates
 from barnabas.storage.remote.documents import DamagedObject
 
 if TYPE_CHECKING:
-    from barnabas.server.async_bucket import AsyncBucket
+    from barnabas.runtime.async_bucket import AsyncBucket
     from barnabas.storage.remote.index import SegmentIndex
 
 _BLOCKS_AT_ONCE: Final = 16

@@ -16,7 +16,7 @@ from barnabas.protocol.acls import CLUSTER_NAME, AclOperation, AclResource
 if TYPE_CHECKING:
     from barnabas.metadata.acls import AclsImage
     from barnabas.metadata.image import MetadataImage
-    from barnabas.server.authentication.principal import Principal
+    from barnabas.runtime.principal import Principal
 
 Action: TypeAlias = tuple[AclOperation, AclResource, str]
 """An operation on a resource, by type and name."""

@@ -11,17 +11,17 @@ import trio
 from barnabas.client.background import Background
 from barnabas.client.errors import ClientError
 from barnabas.client.security import SecuritySettings
-from barnabas.server.failure import NodeFailure
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.service.web.server import WebServer
 from barnabas.sql.engine.engine import Engine
 from barnabas.sql.engine.refusals import Refused
 from barnabas.sql.errors import SqlError
 from barnabas.sql.properties import ServerSettings, read_settings
 from barnabas.sql.rest.app import Api
-from barnabas.web.server import WebServer
 
 if TYPE_CHECKING:
-    from barnabas.server.tls import TlsListener
+    from barnabas.runtime.tls import TlsListener
 
 
 @asynccontextmanager

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
-from barnabas.server.service.program import Service, run_service
+from barnabas.service.program import Service, run_service
 from barnabas.sql.process import running_server
 from barnabas.sql.properties import VOCABULARY, read_settings
 

@@ -13,8 +13,8 @@ from barnabas.client.properties.security import security_settings
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.security import SecuritySettings, security_of
 from barnabas.connect.client import ConnectClient
-from barnabas.server.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary, process_settings
-from barnabas.server.settings.settings import Settings, SettingsError, unknown_setting
+from barnabas.runtime.settings.settings import Settings, SettingsError, unknown_setting
+from barnabas.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary, process_settings
 from barnabas.sql.engine import settings as engine
 from barnabas.sql.rest import settings as rest
 

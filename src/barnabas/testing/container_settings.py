@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from barnabas.client.arguments.nouns import setting_text
 from barnabas.client.authentication.jaas_file import JAAS_FILE, jaas_section, module_of
 from barnabas.client.authentication.kafka_opts import system_property
-from barnabas.server.settings.variables import kafka_variables, password_files, read_password
+from barnabas.runtime.settings.variables import kafka_variables, password_files, read_password
 from barnabas.testing.errors import ClusterError
 
 HOST: Final = "127.0.0.1"

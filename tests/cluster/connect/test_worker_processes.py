@@ -11,7 +11,7 @@ import pytest
 
 from barnabas.connect.properties import read_settings
 from barnabas.local.errors import ClusterError
-from barnabas.server.settings.settings import SettingsError
+from barnabas.runtime.settings.settings import SettingsError
 from barnabas.testing.processes import free_base_port
 from tests.support.cli.command_harness import run_here
 from tests.support.cli.dev_harness import Dev

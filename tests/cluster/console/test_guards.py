@@ -9,8 +9,8 @@ import httpx
 import pytest
 
 from barnabas.console.frame import Area, Page
-from barnabas.web import server
-from barnabas.web.settings import WebSettings
+from barnabas.service.web import server
+from barnabas.service.web.settings import WebSettings
 from tests.support.console.browser import Browser
 from tests.support.console.running import running_console
 from tests.support.console.sample_area import sample_area

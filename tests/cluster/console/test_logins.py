@@ -9,7 +9,7 @@ from barnabas.client.blocking import Admin
 from barnabas.client.errors import AuthenticationFailed
 from barnabas.console.properties import LOGIN, USERS, read_settings
 from barnabas.console.settings import ClusterSettings
-from barnabas.server.settings.settings import SettingsError
+from barnabas.runtime.settings.settings import SettingsError
 from tests.support.console.browser import Browser
 from tests.support.console.running import running_console
 from tests.support.console.sample_area import sample_area

@@ -9,8 +9,8 @@ import pytest
 
 from barnabas.console import properties
 from barnabas.local.layout import Layout
-from barnabas.server.service.sources import as_written
-from barnabas.server.settings.settings import SettingsError
+from barnabas.runtime.settings.settings import SettingsError
+from barnabas.service.sources import as_written
 from barnabas.testing.processes import free_base_port
 from tests.support.cli.command_harness import run_here
 from tests.support.cli.dev_harness import COMMAND, SECONDS, Dev, Lines

@@ -16,7 +16,7 @@ import trio
 from barnabas.broker.process import BrokerHandle
 from barnabas.client.network.connection import ConnectionLost
 from barnabas.protocol.messages.describe_quorum import DescribeQuorumRequest
-from barnabas.server.environment import Environment
+from barnabas.runtime.environment import Environment
 from tests.support.clusters.in_process import READY_SECONDS, BreakableDisk, InProcessCluster, Node, in_process_cluster
 
 pytestmark = pytest.mark.cluster

@@ -83,8 +83,8 @@ STUCK = """
 import os, signal, sys, time
 from functools import partial
 import trio
-from barnabas.server.process import run_process
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.process import run_process
+from barnabas.runtime.settings.settings import Settings
 
 async def main(process):
     process.may_end_at_once = lambda: {starting}

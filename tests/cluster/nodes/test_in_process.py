@@ -24,9 +24,9 @@ from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest
 from barnabas.protocol.messages.metadata import MetadataRequest
 from barnabas.protocol.messages.produce import ProduceResponse
 from barnabas.protocol.messages.vote import VoteRequest
-from barnabas.server.environment import Environment
-from barnabas.server.failure import NodeFailure
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.settings.settings import Settings
 from tests.support.clusters.in_process import (
     CLUSTER_ID,
     READY_SECONDS,

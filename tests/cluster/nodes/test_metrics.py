@@ -22,8 +22,8 @@ from barnabas.protocol.types import parse_uuid
 from barnabas.registry.log.reader import LogReader
 from barnabas.registry.rest.metrics import RequestStatistics, add_registry_metrics
 from barnabas.registry.state import State
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.monitoring.probes import CollectorPauses, LoopDelay, add_probe_metrics
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.monitoring.probes import CollectorPauses, LoopDelay, add_probe_metrics
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster, ClusterNode
 from tests.support.clusters.share_requests import acquired, share_fetch

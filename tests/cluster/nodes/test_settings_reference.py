@@ -11,9 +11,9 @@ from msgspec.structs import fields
 from barnabas.metadata.group_configs import group_configs
 from barnabas.metadata.share_settings import ShareSettings
 from barnabas.metadata.topic_configs import topic_configs
-from barnabas.server.settings.definitions import node_definitions
+from barnabas.runtime.settings.definitions import node_definitions
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.settings.remote_storage import PREFIX
-from barnabas.server.settings.settings import Settings
 from barnabas.storage.bucket.location import OPTION_NAMES
 from barnabas.storage.config import LogConfig
 from barnabas.testing import embedded
@@ -45,7 +45,7 @@ def test_nodes_read_all_other_settings(read_at_start):
     """Some are read only for a login, for TLS or with the first request. The source must then name them."""
     files = [
         path
-        for folder in ("broker", "controller", "src/barnabas/server", "client/tls")
+        for folder in ("broker", "controller", "src/barnabas/server", "src/barnabas/runtime", "client/tls")
         for path in (ROOT / folder).rglob("*.py")
     ]
     named = {name for path in files for name in re.findall(r'"([a-z0-9.]+)"', path.read_text(encoding="utf-8"))}

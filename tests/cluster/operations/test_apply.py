@@ -13,7 +13,7 @@ import trio
 from barnabas.cli.arguments import confirmation
 from barnabas.client.blocking import Admin
 from barnabas.connect.declared import Workers
-from barnabas.server.settings.properties import parse_properties
+from barnabas.runtime.settings.properties import parse_properties
 from barnabas.sql.catalog import Change, Source
 from barnabas.sql.engine.commands.records import SECRET_KEY, VERSION, Command, encode
 from barnabas.sql.formats.format import Format

@@ -14,7 +14,7 @@ from docgen.pages import GENERATED
 from barnabas.client.admin import BROKER
 from barnabas.client.blocking import Admin
 from barnabas.metadata.topic_configs import topic_configs
-from barnabas.server.settings.definitions import node_definitions, value_text
+from barnabas.runtime.settings.definitions import node_definitions, value_text
 from barnabas.testing import embedded
 from tests.support.cli.command_harness import run_here
 from tests.support.waiting import eventually

@@ -15,7 +15,7 @@ import pytest
 import trustme
 
 from barnabas.local.secure.files import access_in
-from barnabas.server.settings.properties import read_properties
+from barnabas.runtime.settings.properties import read_properties
 from barnabas.testing.ports import free_base_port
 from barnabas.testing.running import Kafka
 from tests.support.cli.dev_harness import Dev

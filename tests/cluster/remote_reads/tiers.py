@@ -11,7 +11,7 @@ from barnabas.protocol.messages.fetch import FetchRequest
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest
 from barnabas.protocol.records.batch import iter_batches
 from barnabas.protocol.records.builder import build_batch
-from barnabas.server.environment import Environment
+from barnabas.runtime.environment import Environment
 from barnabas.storage.disk.scratch_disk import ScratchDisk
 from tests.cluster.shares.queues import new_queue
 from tests.support.buckets import FaultyBucket

@@ -15,9 +15,9 @@ from barnabas.client.blocking import clients
 from barnabas.client.errors import AuthenticationFailed
 from barnabas.client.properties.security import security_settings
 from barnabas.client.security import SecuritySettings, security_of
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.authentication.login import Logins
 from barnabas.server.authentication.sasl import LoginRefused
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.testing import embedded
 from tests.support.security.kerberos import REALM, Kerberos, broker_settings, missing, running_kerberos
 from tests.support.waiting import SECONDS

@@ -11,7 +11,7 @@ from barnabas.broker.tiering import deleted_topics
 from barnabas.client.admin import BROKER, Admin
 from barnabas.operations.api import tier_status
 from barnabas.protocol.types import uuid_text
-from barnabas.server.environment import wall_clock_ms
+from barnabas.runtime.environment import wall_clock_ms
 from barnabas.storage.bucket.errors import Refused, Unavailable
 from barnabas.storage.remote.decisions import LATE_REQUEST_MS
 from barnabas.storage.remote.documents import decode, encode

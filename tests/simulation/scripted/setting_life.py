@@ -18,8 +18,8 @@ from barnabas.client.admin_types import NewTopic
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import BrokerError
 from barnabas.client.producer import Producer
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.settings.roles import parts_of
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.node_checks import check_node
 from tests.simulation.trace import Trace
 from tests.simulation.world import scheduler

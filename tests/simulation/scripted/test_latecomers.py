@@ -17,7 +17,7 @@ from barnabas.client.producer import Producer
 from barnabas.net.memory import MemoryTransport
 from barnabas.protocol.framing import encode_request
 from barnabas.protocol.messages.end_txn import EndTxnRequest
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.settings.settings import Settings
 from tests.simulation.scripted.test_found_by_seeds import play, until
 from tests.simulation.world.cluster import BROKER_PORT, DIRECTORY, Cluster, Node
 

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.server.settings import definitions
-from barnabas.server.settings.definitions import node_definitions
-from barnabas.server.settings.settings import SettingsError
+from barnabas.runtime.settings import definitions
+from barnabas.runtime.settings.definitions import node_definitions
+from barnabas.runtime.settings.settings import SettingsError
 from tests.simulation.scripted.setting_life import live, mistakes, names_read
 from tests.support.nodes.setting_limits import boundary_values
 from tests.support.tiers import sample

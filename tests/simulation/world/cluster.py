@@ -16,10 +16,10 @@ import trio
 from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.net.memory import MemoryNetwork, MemoryTransport
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
-from barnabas.server.environment import Environment
-from barnabas.server.process import StopRequest
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.process import StopRequest
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.settings.log_dirs import log_directories
-from barnabas.server.settings.settings import Settings
 from tests.simulation.trace import Trace
 from tests.simulation.world import scheduler
 from tests.simulation.world.anatomy import newest_image_of, quorum_of

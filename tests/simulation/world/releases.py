@@ -18,9 +18,9 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.records import decode_record, encode_record
 from barnabas.raft.voters import VoterSet
-from barnabas.server.environment import Environment
-from barnabas.server.failure import NodeFailure
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.startup.format import format_directory
 from barnabas.storage.bucket.errors import BucketError
 from tests.simulation.world.disk import Platter, SimulatedDisk

@@ -21,9 +21,9 @@ from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffs
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.records.batch import RecordBatch, parse_batch, patch
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.listeners.listener import Server
 from barnabas.server.requests.dispatch import ApiTable, Request
-from barnabas.server.settings.settings import Settings
 from barnabas.server.timers import Timers
 from tests.support.kafka.api_versions import EVERY
 

@@ -6,7 +6,7 @@ import trio
 
 from barnabas.client.admin import TOPIC, Admin
 from barnabas.protocol.records.builder import build_batch
-from barnabas.server.environment import Environment, MovableClock, wall_clock_ms
+from barnabas.runtime.environment import Environment, MovableClock, wall_clock_ms
 from barnabas.storage.remote.documents import decode
 from barnabas.storage.remote.head import Head
 from barnabas.storage.remote.names import topic_folder

@@ -9,7 +9,7 @@ from barnabas.protocol.messages.share_group_heartbeat import ShareGroupHeartbeat
 from barnabas.replicated.groups.config import GroupConfig, ShareConfig
 from barnabas.replicated.groups.group import Caller
 from barnabas.replicated.groups.share.heartbeat import check_heartbeat
-from barnabas.server.settings.definitions import node_definitions
+from barnabas.runtime.settings.definitions import node_definitions
 from tests.support.coordinators.group_harness import GroupHarness
 
 

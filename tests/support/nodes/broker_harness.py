@@ -45,7 +45,7 @@ from barnabas.protocol.message import Message
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.records.builder import BatchBuilder
-from barnabas.server.environment import in_thread
+from barnabas.runtime.environment import in_thread
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import format_directory

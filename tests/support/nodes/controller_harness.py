@@ -30,7 +30,7 @@ from barnabas.protocol.messages.broker_registration import BrokerRegistrationReq
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from barnabas.replicated.runtime import Runtime
-from barnabas.server.authentication.principal import ANONYMOUS, Principal
+from barnabas.runtime.principal import ANONYMOUS, Principal
 
 CLUSTER_ID = "the-castle"
 

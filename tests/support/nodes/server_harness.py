@@ -11,10 +11,10 @@ from barnabas.net.memory import MemoryNetwork, MemoryTransport
 from barnabas.protocol import codec, framing
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages import response_class
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.listeners.listener import Server
 from barnabas.server.quotas.limits import ClientQuotas
 from barnabas.server.requests.dispatch import ApiTable
-from barnabas.server.settings.settings import Settings
 from barnabas.server.timers import Timers
 
 

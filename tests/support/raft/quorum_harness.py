@@ -15,6 +15,7 @@ from barnabas.raft.config import Identity, RaftConfig
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.trimming import SnapshotLimits
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.listeners.listener import Server
 from barnabas.server.quorum.committed_batch import CommittedBatch
 from barnabas.server.quorum.driver import LeaderInfo, NotLeader, Quorum
@@ -22,7 +23,6 @@ from barnabas.server.quorum.handlers import QuorumHandlers
 from barnabas.server.quorum.metadata_log import METADATA_FOLDER, MetadataLog, first_checkpoint
 from barnabas.server.requests.apis import APIS
 from barnabas.server.requests.dispatch import ApiTable, Features
-from barnabas.server.settings.settings import Settings
 from barnabas.server.timers import Timers
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.real_disk import RealDisk

@@ -20,7 +20,7 @@ from barnabas.registry.rest.api import Api, Call
 from barnabas.registry.rest.http import handler
 from barnabas.registry.state import State
 from barnabas.registry.workers import Workers
-from barnabas.server.http.server import Answer, Handler, HttpRequest
+from barnabas.runtime.http.server import Answer, Handler, HttpRequest
 
 T = TypeVar("T")
 

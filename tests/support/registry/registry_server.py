@@ -14,7 +14,7 @@ from barnabas.net.transport import TcpNetwork
 from barnabas.registry.formats.library import Library
 from barnabas.registry.rest.api import Api
 from barnabas.registry.rest.http import handler
-from barnabas.server.http.server import Handler, HttpServer
+from barnabas.runtime.http.server import Handler, HttpServer
 from tests.support.registry.memory_registry import MemoryLog
 
 REGISTRY = "http://127.0.0.1:8081"

@@ -34,8 +34,8 @@ from barnabas.metadata.group_configs import group_configs
 from barnabas.metadata.topic_configs import topic_configs
 from barnabas.registry import settings as registry_settings
 from barnabas.registry.rest import routes as registry_routes
-from barnabas.server.http.node_pages import node_pages, probe_pages
-from barnabas.server.settings.definitions import node_definitions
+from barnabas.runtime.http.node_pages import node_pages, probe_pages
+from barnabas.runtime.settings.definitions import node_definitions
 from barnabas.sql import properties as sql_properties
 from barnabas.sql.rest import app as sql_app
 from barnabas.testing import pytest_plugin

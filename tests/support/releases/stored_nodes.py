@@ -21,9 +21,9 @@ from barnabas.controller.process import run_controller
 from barnabas.local.both_roles import run_both_roles
 from barnabas.net.memory import MemoryNetwork
 from barnabas.protocol.records.batch import iter_batches
-from barnabas.server.environment import Environment
-from barnabas.server.process import StopRequest
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.process import StopRequest
+from barnabas.runtime.settings.settings import Settings
 from tests.support.clusters.in_process import until
 from tests.support.releases.stored_parts import Site
 

@@ -16,8 +16,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from barnabas.client.security import security_of
 from barnabas.net.memory import MemoryNetwork
 from barnabas.net.tls import TlsTransport
-from barnabas.server.settings.settings import Settings
-from barnabas.server.tls import TlsListener
+from barnabas.runtime.settings.settings import Settings
+from barnabas.runtime.tls import TlsListener
 from tests.support.security.tls import HOST
 
 DAY = 86400

@@ -22,8 +22,8 @@ from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest, 
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from barnabas.protocol.messages.list_config_resources import ListConfigResourcesRequest
 from barnabas.protocol.records.loops import COMPILED
-from barnabas.server.settings.definitions import node_definitions
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.settings.definitions import node_definitions
+from barnabas.runtime.settings.settings import Settings
 from barnabas.storage.config import LogConfig
 
 TOPIC, BROKER, LOGGER, CLIENT_METRICS, GROUP = 2, 4, 8, 16, 32

@@ -16,11 +16,11 @@ from barnabas.metadata.configs import ConfigsDelta, ConfigsImage
 from barnabas.metadata.records import ConfigRecord, ResourceType
 from barnabas.protocol import codec
 from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest
-from barnabas.server.failure import NodeFailure
-from barnabas.server.logging import get_logger
-from barnabas.server.settings.definitions import node_definitions
-from barnabas.server.settings.provided_values import forget_provided
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.settings.definitions import node_definitions
+from barnabas.runtime.settings.provided_values import forget_provided
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from tests.support.logs import capture_logs
 
 SECRET = "Marker-one,marker-two"

@@ -10,8 +10,8 @@ import pytest
 from barnabas.broker.reconfiguration import ChangeableSettings, is_limit, is_listeners
 from barnabas.metadata.configs import ConfigsDelta, ConfigsImage
 from barnabas.metadata.records import ConfigRecord, ResourceType
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.listeners.connection_limits import Room
-from barnabas.server.settings.settings import Settings, SettingsError
 
 FILE = Settings.of({"node.id": 1, "max.connections": 2})
 

@@ -27,8 +27,8 @@ from barnabas.metadata.topic_configs import BrokerConfigs, topic_configs, valida
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from barnabas.protocol.records.compression import Compression
-from barnabas.server.settings.definitions import node_definitions, value_text
-from barnabas.server.settings.settings import Given, Settings, SettingsError
+from barnabas.runtime.settings.definitions import node_definitions, value_text
+from barnabas.runtime.settings.settings import Given, Settings, SettingsError
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.real_disk import RealDisk
 from barnabas.storage.log.recovery import open_log

@@ -14,8 +14,8 @@ from barnabas.cli.terminal.error_messages import explain
 from barnabas.client.errors import BrokerError, ClientError, ConfigurationError, NoBrokersAvailable, TimedOut
 from barnabas.client.network.connection import CannotConnect
 from barnabas.protocol.errors import ErrorCode
-from barnabas.server.failure import NodeFailure
-from barnabas.server.settings.settings import SettingsError
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.settings.settings import SettingsError
 from tests.support.cli.command_harness import FakeAdmin, Run
 
 

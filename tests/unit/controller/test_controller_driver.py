@@ -30,7 +30,7 @@ from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest, 
 from barnabas.protocol.messages.describe_quorum import DescribeQuorumRequest, DescribeQuorumResponse
 from barnabas.protocol.messages.envelope import EnvelopeRequest, EnvelopeResponse
 from barnabas.protocol.messages.update_features import UpdateFeaturesRequest, UpdateFeaturesResponse
-from barnabas.server.authentication.principal import Principal
+from barnabas.runtime.principal import Principal
 from barnabas.server.quorum.committed_batch import CommittedBatch
 from barnabas.server.quorum.driver import LeaderInfo, NotLeader
 from barnabas.server.quorum.handlers import QuorumHandlers

@@ -21,10 +21,10 @@ from barnabas.protocol.messages.broker_registration import BrokerRegistrationReq
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
-from barnabas.server.environment import Environment
-from barnabas.server.failure import NodeFailure
-from barnabas.server.process import StopRequest
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.process import StopRequest
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.startup.format import format_directory
 from tests.support.cli.dev_harness import SECONDS
 from tests.support.nodes.controller_harness import directory

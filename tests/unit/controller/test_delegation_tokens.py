@@ -28,11 +28,11 @@ from barnabas.protocol.messages.create_delegation_token import CreateDelegationT
 from barnabas.protocol.messages.describe_delegation_token import DescribeDelegationTokenRequest as Describe
 from barnabas.protocol.messages.expire_delegation_token import ExpireDelegationTokenRequest as Expire
 from barnabas.protocol.messages.renew_delegation_token import RenewDelegationTokenRequest as Renew
+from barnabas.runtime.principal import ANONYMOUS, Principal
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.authentication.login import Logins
-from barnabas.server.authentication.principal import ANONYMOUS, Principal
 from barnabas.server.authentication.sasl import LoginRefused
 from barnabas.server.requests.dispatch import API_NAMES
-from barnabas.server.settings.settings import Settings
 from tests.support.nodes.controller_harness import ControllerHarness
 
 ALICE, BOB, CAROL = map(Principal, ("alice", "bob", "carol"))

@@ -12,7 +12,7 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.envelope import EnvelopeRequest, EnvelopeResponse
-from barnabas.server.authentication.principal import Principal
+from barnabas.runtime.principal import Principal
 from barnabas.server.requests.dispatch import Request
 from tests.support.nodes.server_harness import ServerHarness
 

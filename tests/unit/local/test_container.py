@@ -9,8 +9,8 @@ import yaml
 
 from barnabas.cli.kafka_tools.command import PROGRAMS
 from barnabas.local.container import defaults, health_address, settings_file
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.settings.roles import parts_of
-from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.node_checks import check_node
 
 CONTAINER = Path(__file__).parents[3] / "deploy" / "container"

@@ -6,7 +6,7 @@ import pytest
 
 from barnabas.metadata.group_configs import group_configs, validate_group_configs
 from barnabas.protocol.errors import WireError
-from barnabas.server.settings.definitions import node_definitions, value_text
+from barnabas.runtime.settings.definitions import node_definitions, value_text
 
 
 def setting(name: str) -> int:

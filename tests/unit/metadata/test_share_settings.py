@@ -5,7 +5,7 @@ import pytest
 from barnabas.metadata.configs import ConfigsDelta, ConfigsImage
 from barnabas.metadata.records import ConfigRecord, ResourceType
 from barnabas.metadata.share_settings import OffsetReset, ShareGroupSettings, ShareSettings
-from barnabas.server.settings.definitions import node_definitions
+from barnabas.runtime.settings.definitions import node_definitions
 
 GROUP, BROKER = ResourceType.GROUP, ResourceType.BROKER
 

@@ -9,7 +9,7 @@ import pytest
 
 from barnabas.registry.permissions import Rights, read_rule
 from barnabas.registry.rest.http import handler
-from barnabas.server.http.server import Answer
+from barnabas.runtime.http.server import Answer
 from tests.support.registry.memory_registry import MemoryRegistry, ask
 
 ITEM = '{"type":"record","name":"Item","fields":[]}'

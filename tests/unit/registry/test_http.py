@@ -15,7 +15,7 @@ from barnabas.registry.formats.library import Library
 from barnabas.registry.rest.api import Api
 from barnabas.registry.rest.http import handler
 from barnabas.registry.rest.login import read_users, with_login
-from barnabas.server.http.server import Handler, HttpError, HttpRequest
+from barnabas.runtime.http.server import Handler, HttpError, HttpRequest
 from tests.support.registry import memory_registry
 from tests.support.registry.memory_registry import MemoryLog
 

@@ -11,8 +11,8 @@ from barnabas.registry.records import Schema, SchemaVersion
 from barnabas.registry.rest.metrics import RequestStatistics, add_registry_metrics
 from barnabas.registry.state import State
 from barnabas.registry.subjects import Subject
-from barnabas.server.http.server import Answer, HttpError, HttpRequest
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.http.server import Answer, HttpError, HttpRequest
+from barnabas.runtime.monitoring.metrics import Metrics
 
 
 async def test_requests_are_counted_by_route_and_status() -> None:

@@ -13,7 +13,7 @@ from barnabas.registry.permissions import read_rule, rights_of
 from barnabas.registry.rest.api import Api
 from barnabas.registry.rest.http import handler
 from barnabas.registry.rest.response_cache import KeptAnswers
-from barnabas.server.http.server import Answer, Handler, HttpRequest
+from barnabas.runtime.http.server import Answer, Handler, HttpRequest
 from tests.support.registry.memory_registry import MemoryLog
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from barnabas.registry.rest.login import known_user, read_users
 from barnabas.registry.settings import read_settings
-from barnabas.server.service.sources import provided
+from barnabas.service.sources import provided
 
 STORE = {"kafkastore.bootstrap.servers": "a:1"}
 

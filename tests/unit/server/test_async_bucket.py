@@ -6,8 +6,8 @@ import pytest
 import trio
 import trio.testing
 
-from barnabas.server.async_bucket import ThreadedBucket
-from barnabas.server.environment import Environment
+from barnabas.runtime.async_bucket import ThreadedBucket
+from barnabas.runtime.environment import Environment
 from barnabas.storage.bucket.errors import Missing, Unavailable
 from barnabas.storage.bucket.location import BucketLocation
 from tests.support.bucket_contract import Bytes

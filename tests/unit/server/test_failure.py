@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.server.failure import NodeFailure, cause_of
+from barnabas.runtime.failure import NodeFailure, cause_of
 from barnabas.storage.disk.disk import StorageError
 
 FULL = StorageError("/data", "t-0", OSError(28, "No space left on device"))

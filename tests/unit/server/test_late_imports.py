@@ -7,7 +7,7 @@ import sys
 
 PROGRAM = """
 import os, resource, sys
-from barnabas.server.late_imports import import_late
+from barnabas.runtime.late_imports import import_late
 from barnabas.storage.disk.spare_descriptors import keep_spares
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (100, 100))

@@ -7,7 +7,7 @@ import sys
 WORKER = """
 import logging
 from barnabas.connect.properties import read_settings
-from barnabas.server.process import run_process
+from barnabas.runtime.process import run_process
 
 async def main(process):
     logging.getLogger("barnabas.client").warning("group %s is slow", "g")

@@ -15,12 +15,12 @@ import structlog
 import trio
 import trio.testing
 
-from barnabas.server.failure import NodeFailure
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import Logger
+from barnabas.runtime.monitoring.probes import CollectorPauses, LoopDelay, freeze_collector
+from barnabas.runtime.process import NodeProcess, StopRequest, report, run_process
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.listeners.listener import CannotListen
-from barnabas.server.logging import Logger
-from barnabas.server.monitoring.probes import CollectorPauses, LoopDelay, freeze_collector
-from barnabas.server.process import NodeProcess, StopRequest, report, run_process
-from barnabas.server.settings.settings import Settings, SettingsError
 
 
 @pytest.fixture(autouse=True)

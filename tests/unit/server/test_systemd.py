@@ -11,8 +11,8 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from barnabas.server.process import StopRequest
-from barnabas.server.systemd import keep_systemd_informed
+from barnabas.runtime.process import StopRequest
+from barnabas.runtime.systemd import keep_systemd_informed
 
 
 @pytest.fixture

@@ -7,9 +7,9 @@ import time
 import pytest
 from cryptography.x509.oid import ExtendedKeyUsageOID as Usage
 
+from barnabas.runtime.settings.settings import SettingsError
+from barnabas.runtime.tls import renewal
 from barnabas.server.listeners.node_connections import ChangeableLink
-from barnabas.server.settings.settings import SettingsError
-from barnabas.server.tls import renewal
 from tests.support.logs import capture_logs
 from tests.support.security.tls_meeting import DAY, Issued, client, listener, meet, node_settings
 

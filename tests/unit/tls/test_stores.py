@@ -13,7 +13,7 @@ from barnabas.client.tls.certificates import SERVER
 from barnabas.client.tls.properties import context_of_properties
 from barnabas.client.tls.settings import TlsMistake
 from barnabas.client.tls.stores import read_authorities, read_identity
-from barnabas.server.settings.settings import SettingsError
+from barnabas.runtime.settings.settings import SettingsError
 from tests.support.security.tls import STORES
 from tests.support.security.tls_meeting import Issued, client, listener, meet
 

@@ -12,9 +12,9 @@ from barnabas.client.properties.security import security_settings
 from barnabas.client.security import security_of
 from barnabas.client.tls import ciphers
 from barnabas.registry.settings import node_settings as of_registry
-from barnabas.server.settings.definitions import node_definitions
-from barnabas.server.settings.settings import SettingsError
-from barnabas.server.tls import encrypted
+from barnabas.runtime.settings.definitions import node_definitions
+from barnabas.runtime.settings.settings import SettingsError
+from barnabas.runtime.tls import encrypted
 from tests.support.security.tls import STORES
 from tests.support.security.tls_meeting import client, listener, meet, node_settings
 

@@ -1,1 +1,1 @@
-"""Tests of `barnabas.web`."""
+"""Tests of `barnabas.service.web`."""

@@ -17,9 +17,9 @@ from starlette.requests import Request
 from starlette.responses import PlainTextResponse
 from trio.testing import lockstep_stream_pair, wait_all_tasks_blocked
 
-from barnabas.web.http2 import MOST_REQUESTS, WINDOW_BYTES, Http2Connection
-from barnabas.web.server import WebServer
-from barnabas.web.settings import WebSettings
+from barnabas.service.web.http2 import MOST_REQUESTS, WINDOW_BYTES, Http2Connection
+from barnabas.service.web.server import WebServer
+from barnabas.service.web.settings import WebSettings
 from tests.support.logs import capture_logs
 from tests.support.security.tls import client_context, server_context
 from tests.support.waiting import SECONDS

@@ -31,7 +31,7 @@ from barnabas.cli.connection.local_cluster import find_local_cluster
 from barnabas.cli.failures import UsageError
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.text_files import UnreadableText, read_text
-from barnabas.server.settings.provided_values import hidden
+from barnabas.runtime.settings.provided_values import hidden
 
 if TYPE_CHECKING:
     from barnabas.client.security import SecuritySettings
@@ -216,7 +216,7 @@ def read_client_properties(path: Path) -> Settings:
     `security_properties`. For misspelt names, see `client_names`.
     """
     from barnabas.cli.connection.property_names import bootstrap_of, check_names  # noqa: PLC0415 - 20 ms
-    from barnabas.server.settings.properties import read_properties  # noqa: PLC0415 - 20 ms
+    from barnabas.runtime.settings.properties import read_properties  # noqa: PLC0415 - 20 ms
 
     try:
         properties, malformed = read_properties(path)
@@ -243,7 +243,7 @@ def _resolved(path: Path, values: Mapping[str, str]) -> Mapping[str, str]:
     """The same values, with references to `config.providers` resolved."""
     if not values.get("config.providers"):
         return values
-    from barnabas.server.settings.config_providers import ConfigProviders  # noqa: PLC0415 - 20 ms
+    from barnabas.runtime.settings.config_providers import ConfigProviders  # noqa: PLC0415 - 20 ms
 
     try:
         providers = ConfigProviders(values)

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from barnabas.cli.failures import UsageError
-from barnabas.server.settings.properties import may_be_secret
+from barnabas.runtime.settings.properties import may_be_secret
 
 BOOTSTRAP: Final = "bootstrap.servers"
 PROTOCOL: Final = "security.protocol"

@@ -13,7 +13,7 @@ from barnabas.cli.failures import UsageError
 from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.options import Options
 from barnabas.client.properties.security import security_settings
-from barnabas.server.settings.properties import read_properties
+from barnabas.runtime.settings.properties import read_properties
 
 Known = Mapping[str, tuple[str, Callable[[str], Any]]]
 """For each of Kafka's properties: our client's argument, and how to read its value."""

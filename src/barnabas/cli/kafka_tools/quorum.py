@@ -17,10 +17,10 @@ from barnabas.client.admin import Admin, QuorumDescription, QuorumReplica
 from barnabas.net.addresses import host_port_text
 from barnabas.operations.backup.archive import owner_of
 from barnabas.protocol.types import uuid_text
+from barnabas.runtime.settings.endpoints import advertised_listeners, controller_listener_names
+from barnabas.runtime.settings.properties import read_properties
+from barnabas.runtime.settings.settings import Given, Settings
 from barnabas.server.quorum.metadata_directory import metadata_home
-from barnabas.server.settings.endpoints import advertised_listeners, controller_listener_names
-from barnabas.server.settings.properties import read_properties
-from barnabas.server.settings.settings import Given, Settings
 
 _OF_CONTROLLER: Final = (
     "advertised.listeners",

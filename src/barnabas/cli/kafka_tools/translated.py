@@ -11,10 +11,10 @@ from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.kafka_tools.connection import access_words
 from barnabas.cli.kafka_tools.options import Options, option_words
 from barnabas.protocol.types import uuid_text
-from barnabas.server.settings.definitions import node_definitions
+from barnabas.runtime.settings.definitions import node_definitions
+from barnabas.runtime.settings.settings import Settings
+from barnabas.runtime.settings.variables import kafka_variables
 from barnabas.server.settings.log_dirs import log_directories
-from barnabas.server.settings.settings import Settings
-from barnabas.server.settings.variables import kafka_variables
 
 
 def storage(arguments: Sequence[str]) -> list[str] | None:

@@ -10,7 +10,7 @@ from barnabas.broker.dynamic_config import is_secret
 from barnabas.metadata.forwarded_answers import without_password
 from barnabas.metadata.mirror_records import MirrorLinkRecord
 from barnabas.metadata.records import ConfigRecord, NoOpRecord, ResourceType, UserScramCredentialRecord
-from barnabas.server.settings.settings import HIDDEN
+from barnabas.runtime.settings.settings import HIDDEN
 
 
 def without_secrets(record: object) -> Any:

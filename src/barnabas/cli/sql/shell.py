@@ -20,7 +20,7 @@ from barnabas.cli.terminal.streams import write_stdout
 from barnabas.cli.terminal.wrapping import width_of
 from barnabas.client.security import SecuritySettings
 from barnabas.client.text_files import UnreadableText, decode_text
-from barnabas.server.logging import set_up_embedded
+from barnabas.runtime.logging import set_up_embedded
 from barnabas.sql.client import SqlClient
 from barnabas.sql.shell import program
 from barnabas.sql.shell.output import Output, Screen

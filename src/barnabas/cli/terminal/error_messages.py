@@ -22,8 +22,8 @@ from barnabas.client.network.connection import ConnectionLost
 from barnabas.local.errors import CertificateError
 from barnabas.operations.errors import InvalidInput, MovesInProgress, NothingCommitted, OperationError
 from barnabas.protocol.errors import ErrorCode
-from barnabas.server.failure import NodeFailure
-from barnabas.server.settings.settings import SettingsError
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.settings.settings import SettingsError
 
 # Advice for errors whose own text gives no advice.
 ADVICE: Final[Mapping[ErrorCode, str]] = {

@@ -12,8 +12,8 @@ from barnabas.cli.arguments.options import parse_pairs
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.client.admin import BROKER, Admin
 from barnabas.client.errors import BrokerError
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.settings.remote_storage import PREFIX, URL, given_location
-from barnabas.server.settings.settings import Settings
 from barnabas.storage.bucket.location import OPTION_NAMES, BucketLocation, LocationError
 
 Bucket = Annotated[str | None, typer.Option("--bucket", metavar="URL", help="The bucket, as in s3://bucket/prefix.")]

@@ -32,7 +32,7 @@ from barnabas.operations.tier.planning import plan_restore
 from barnabas.operations.tier.restore import RestoredTopic, execute_restore
 from barnabas.operations.tier.status import tier_status
 from barnabas.operations.tier.verify import verify_bucket
-from barnabas.server.async_bucket import AsyncBucket
+from barnabas.runtime.async_bucket import AsyncBucket
 from barnabas.storage.bucket.location import BucketLocation
 
 app = noun("Tiered storage: show and check what is in the bucket, and restore topics from it.")

@@ -21,7 +21,7 @@ from barnabas.connect.herder.assignment import PROTOCOL, Assignment, Assignor, M
 from barnabas.connect.herder.changes import Changes
 from barnabas.connect.herder.config_store import ConfigStore
 from barnabas.protocol.errors import ErrorCode
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.connect.herder")
 

@@ -6,8 +6,8 @@ import time
 from typing import Any, Final
 
 from barnabas.connect.herder.refusals import Forbidden, NotFound
-from barnabas.server.log_levels import LEVELS, ROOT
-from barnabas.server.logging import can_change_levels, levels
+from barnabas.runtime.log_levels import LEVELS, ROOT
+from barnabas.runtime.logging import can_change_levels, levels
 
 
 class Loggers:

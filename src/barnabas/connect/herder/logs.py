@@ -26,7 +26,7 @@ from barnabas.connect.clients.topics import create_if_missing
 from barnabas.connect.herder.changes import Changes
 from barnabas.connect.herder.statuses import Pair
 from barnabas.protocol.errors import ErrorCode
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.connect.herder")
 

@@ -30,7 +30,7 @@ from barnabas.connect.herder.status_board import StatusBoard
 from barnabas.connect.herder.statuses import State
 from barnabas.connect.runtime.task import Listener
 from barnabas.connect.runtime.worker import Worker
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.connect.herder")
 

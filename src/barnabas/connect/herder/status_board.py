@@ -16,7 +16,7 @@ from barnabas.connect.herder.groups import Group
 from barnabas.connect.herder.jobs import Job
 from barnabas.connect.herder.logs import Log
 from barnabas.connect.herder.statuses import Pair, State, Status, Statuses, status_record, topic_forgotten, topic_used
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.connect.herder")
 

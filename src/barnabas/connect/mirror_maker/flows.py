@@ -23,8 +23,8 @@ from barnabas.connect.connectors.mirror.settings import (
 from barnabas.connect.herder.settings import HerderSettings
 from barnabas.connect.runtime.common_settings import SourceSettings
 from barnabas.connect.runtime.settings import resolved
-from barnabas.server.settings.properties import BACKSLASH_HINT, may_be_secret
-from barnabas.server.settings.settings import SettingsError
+from barnabas.runtime.settings.properties import BACKSLASH_HINT, may_be_secret
+from barnabas.runtime.settings.settings import SettingsError
 
 Config = Mapping[str, str]
 SOURCE: Final = "MirrorSourceConnector"

@@ -19,13 +19,13 @@ from barnabas.connect.herder.herder import Herder
 from barnabas.connect.mirror_maker.flows import Flow, MirrorMakerFile
 from barnabas.connect.runtime.task import Task
 from barnabas.connect.runtime.worker import Worker
-from barnabas.server.failure import NodeFailure
-from barnabas.server.logging import get_logger
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.process import NodeProcess, report, run_process
-from barnabas.server.service.program import watched
-from barnabas.server.service.sources import as_written
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.process import NodeProcess, report, run_process
+from barnabas.runtime.settings.settings import Settings, SettingsError
+from barnabas.service.program import watched
+from barnabas.service.sources import as_written
 
 log = get_logger("barnabas.connect")
 _RETRY_SECONDS: Final = 5.0

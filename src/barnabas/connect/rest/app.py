@@ -23,7 +23,7 @@ from barnabas.connect.rest import connectors, worker
 from barnabas.connect.rest.calls import Answer, Call, Handler
 from barnabas.connect.rest.settings import ORIGINS, RestSettings
 from barnabas.connect.runtime.plugins import PluginError
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.connect.rest")
 

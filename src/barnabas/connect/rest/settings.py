@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 
 from barnabas.net.addresses import host_port_text
 from barnabas.registry.rest.login import User, users_of_setting
-from barnabas.web import settings as web
+from barnabas.service.web import settings as web
 
 USERS: Final = "barnabas.http.users.file"
 ORIGINS: Final = "access.control.allow.origin"

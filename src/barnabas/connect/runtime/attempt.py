@@ -21,7 +21,7 @@ from barnabas.connect.runtime.secrets import Secrets
 from barnabas.connect.runtime.settings import WorkerSettings
 from barnabas.connect.runtime.statistics import Statistics
 from barnabas.connect.runtime.threads import Runner, soon
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 State = Literal["UNASSIGNED", "RUNNING", "PAUSED", "FAILED", "RESTARTING"]
 

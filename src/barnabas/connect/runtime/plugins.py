@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from barnabas.connect.api import Converter, Plugin, Predicate, Sink, Source, Transform
 from barnabas.connect.runtime.builtin import BUILTIN, Entry, Kind
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 ENTRY_POINTS: Final = "barnabas.connect"
 CONNECTORS: Final[tuple[Kind, ...]] = ("source", "sink")

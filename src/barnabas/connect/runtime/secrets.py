@@ -17,7 +17,7 @@ from urllib.parse import quote, unquote
 
 from barnabas.connect.api import MASK, SettingError
 from barnabas.connect.runtime.plugins import PluginError, Plugins
-from barnabas.server.settings.provided_values import hidden, note_provided
+from barnabas.runtime.settings.provided_values import hidden, note_provided
 
 _WORDS: Final = (
     r"password|passwd|pwd|passphrase|secret|token|credentials?|authorization|signature"

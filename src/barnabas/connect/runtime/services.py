@@ -22,7 +22,7 @@ from barnabas.connect.runtime.plugins import Plugins
 from barnabas.connect.runtime.settings import WorkerSettings
 from barnabas.connect.runtime.threads import Inline, PlainThread, Runner, TrioThread, is_async
 from barnabas.net.transport import Network
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 _log: Final = get_logger("barnabas.connect")
 

@@ -10,7 +10,7 @@ from barnabas.connect.api import SettingError, setting
 from barnabas.connect.api.settings import with_prefix
 from barnabas.connect.clients.guards import ALLOWED_PATHS
 from barnabas.connect.clients.settings import CLIENTS, ClientSettings
-from barnabas.server.settings.config_providers import ConfigProviders
+from barnabas.runtime.settings.config_providers import ConfigProviders
 
 DENIED_PATHS: Final = "barnabas.connect.denied.paths"
 LENDS_LOGIN: Final = "barnabas.connect.lend.cloud.login"

@@ -9,7 +9,7 @@ from typing import Final, Protocol
 import trio
 from msgspec import Struct
 
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.monitoring.metrics import Metrics
 
 _LABELS: Final = ("connector", "task")
 _COUNTERS: Final = {

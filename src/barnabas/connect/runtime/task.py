@@ -20,7 +20,7 @@ from barnabas.connect.runtime.services import Services
 from barnabas.connect.runtime.sink_loop import run_sink
 from barnabas.connect.runtime.source_loop import run_source
 from barnabas.connect.runtime.statistics import Statistics
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 _log: Final = get_logger("barnabas.connect")
 

@@ -35,7 +35,7 @@ from barnabas.connect.runtime.task import Listener, Task
 from barnabas.connect.runtime.validation import Validation, validation_of
 from barnabas.net.transport import Network
 from barnabas.protocol.errors import ErrorCode
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.monitoring.metrics import Metrics
 
 Config = Mapping[str, str]
 _PATIENCE: Final = 60.0

@@ -13,7 +13,7 @@ from barnabas.connect.data import DataError, Header, Schema
 from barnabas.connect.transforms.debezium import is_envelope
 from barnabas.connect.transforms.patterns import TopicPattern
 from barnabas.connect.transforms.reshape import CACHED_SCHEMAS
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 _TICKS_IN_A_MILLISECOND: Final[dict[str | None, int]] = {
     "io.debezium.time.Timestamp": 1,

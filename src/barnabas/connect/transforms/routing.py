@@ -10,7 +10,7 @@ from barnabas.connect.data import DataError
 from barnabas.connect.data.dates import DatePattern
 from barnabas.connect.data.logical import timestamp_from_millis
 from barnabas.connect.transforms.patterns import TopicPattern
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 _log: Final = get_logger("barnabas.connect")
 

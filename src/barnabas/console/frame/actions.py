@@ -14,7 +14,7 @@ from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.problems import EXPECTED, Problem, explain
 from barnabas.console.frame.state import Message
 from barnabas.console.frame.visit import Visit
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.console")
 

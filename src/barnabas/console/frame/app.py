@@ -23,8 +23,8 @@ from barnabas.console.frame.problems import Problem, explain, is_expected
 from barnabas.console.frame.rendering import FILES
 from barnabas.console.frame.state import Console
 from barnabas.console.frame.visit import Visit
-from barnabas.server.logging import get_logger
-from barnabas.web.forms import read_form
+from barnabas.runtime.logging import get_logger
+from barnabas.service.web.forms import read_form
 
 log = get_logger("barnabas.console")
 

@@ -14,7 +14,7 @@ import trio
 from barnabas.console.frame.problems import Problem, explain, is_expected
 from barnabas.operations.events import Event, LeftMoving, Notice, Progress
 from barnabas.operations.wording import bytes_text
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.console")
 

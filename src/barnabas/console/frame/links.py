@@ -20,7 +20,7 @@ from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.problems import Problem
 from barnabas.console.settings import ClusterSettings, ConsoleSettings
 from barnabas.registry.rest.login import has_password
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.console")
 

@@ -14,8 +14,8 @@ from barnabas.console.frame.problems import Problem, explain
 from barnabas.console.frame.rendering import seconds_text
 from barnabas.console.frame.state import Session
 from barnabas.console.frame.visit import Visit
-from barnabas.server.logging import get_logger
-from barnabas.web.sessions import new_token
+from barnabas.runtime.logging import get_logger
+from barnabas.service.web.sessions import new_token
 
 log = get_logger("barnabas.console")
 

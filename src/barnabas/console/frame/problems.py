@@ -17,7 +17,7 @@ from barnabas.client.network.connection import ConnectionLost
 from barnabas.connect.client import NoWorkerAvailable, WorkerError
 from barnabas.operations.errors import OperationError
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError
-from barnabas.server.settings.provided_values import hidden
+from barnabas.runtime.settings.provided_values import hidden
 from barnabas.sql.client import NoSqlServerAvailable, SqlRefused
 
 

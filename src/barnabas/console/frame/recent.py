@@ -16,7 +16,7 @@ from barnabas.console.frame.links import Link
 from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.problems import Problem, explain, is_expected
 from barnabas.console.frame.visit import Visit
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.console")
 

@@ -13,7 +13,7 @@ from barnabas.console.frame.links import Link, Links
 from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.rendering import Renderer
 from barnabas.console.settings import ConsoleSettings
-from barnabas.web.sessions import Guesses, Sessions, new_token
+from barnabas.service.web.sessions import Guesses, Sessions, new_token
 
 _MOST_SESSIONS: Final = 10_000
 _MOST_PLANS: Final = 8

@@ -22,8 +22,8 @@ from barnabas.console.frame.plans import Plan, command_text
 from barnabas.console.frame.problems import EXPECTED, Problem, explain
 from barnabas.console.frame.state import Console, Message, Session
 from barnabas.console.settings import ClusterSettings
-from barnabas.web.events import EventStream, SendEvent
-from barnabas.web.sessions import is_token, new_token
+from barnabas.service.web.events import EventStream, SendEvent
+from barnabas.service.web.sessions import is_token, new_token
 
 T = TypeVar("T")
 REFRESH_HEADER: Final = "x-console-refresh"

@@ -27,7 +27,7 @@ from barnabas.operations.records.json_text import laid_out, strict_line
 from barnabas.operations.records.lines import long_line, record_fields, record_line
 from barnabas.operations.records.pages import read_all, read_page
 from barnabas.operations.records.slices import Entry
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.console")
 

@@ -19,7 +19,7 @@ from barnabas.console.records.turns import SCANS
 from barnabas.console.records.view import View, open_view, position_text, read_position, within
 from barnabas.operations.records.pages import read_page
 from barnabas.operations.wording import listed
-from barnabas.web.events import SendEvent
+from barnabas.service.web.events import SendEvent
 
 PAUSE_SECONDS: Final = 1.0
 RECORDS_AT_ONCE: Final = 25

@@ -12,11 +12,11 @@ from starlette.responses import Response
 from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.names import visible
 from barnabas.console.sql.server import check_records, server_of
+from barnabas.service.web.events import SendEvent
 from barnabas.sql.client import Rows, SqlClient, SqlRefused, value_text
 from barnabas.sql.language.scripts import Piece, split
 from barnabas.sql.language.tokens import scan
 from barnabas.sql.reports import blocks_of
-from barnabas.web.events import SendEvent
 
 _QUERIES: Final = ("SELECT", "PRINT")
 _QUESTIONS: Final = ("SHOW", "LIST", "DESCRIBE", "EXPLAIN")

@@ -9,7 +9,7 @@ import trio
 from barnabas.kube.api.client import Client
 from barnabas.kube.api.errors import ApiError, Expired
 from barnabas.kube.api.objects import Key, Object, ObjectType, key_of
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.operator")
 

@@ -25,7 +25,7 @@ import barnabas
 from barnabas.kube.api.errors import NotFound, Unreachable
 from barnabas.kube.api.objects import LEASE, OPERATOR, Object
 from barnabas.kube.api.transport import Request, Response
-from barnabas.server.failure import NodeFailure
+from barnabas.runtime.failure import NodeFailure
 
 _AT_ONCE: Final = 8
 _NOT_IN_YAML: Final = re.compile(r"[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")

@@ -13,7 +13,7 @@ import trio
 from barnabas.kube.api.client import Client
 from barnabas.kube.api.errors import ApiError, Conflict
 from barnabas.kube.api.objects import LEASE, Key, Object
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.operator")
 

@@ -16,7 +16,7 @@ from barnabas.kube.certificates import names
 from barnabas.kube.certificates.authority import Unusable
 from barnabas.kube.certificates.entries import entries
 from barnabas.kube.certificates.plan import Progress, Wanted, Write, next_step
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.kube.certificates")
 

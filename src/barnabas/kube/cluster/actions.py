@@ -23,7 +23,7 @@ from barnabas.operations.features import METADATA_VERSION, metadata_level
 from barnabas.operations.reassignment import throttles
 from barnabas.operations.voters import add_voter, remove_voter
 from barnabas.protocol.errors import ErrorCode
-from barnabas.server.settings.definitions import node_definitions
+from barnabas.runtime.settings.definitions import node_definitions
 
 _PATIENCE: Final = 5.0
 _FORGOTTEN: Final = (ErrorCode.BROKER_ID_NOT_REGISTERED, ErrorCode.CONTROLLER_ID_NOT_REGISTERED)

@@ -15,7 +15,7 @@ from barnabas.kube.cluster.record import Layout, Record
 from barnabas.kube.cluster.settings import MIN_ISR, text_of
 from barnabas.kube.cluster.spec import Listener, PoolSpec, Storage, own_pool
 from barnabas.operations.features import METADATA_VERSION, metadata_level
-from barnabas.server.settings.definitions import is_unneeded, node_definitions
+from barnabas.runtime.settings.definitions import is_unneeded, node_definitions
 
 ONLY_POOLS: Final = "strimzi.io/node-pools"
 """Strimzi's schema once demanded replicas and storage even beside pools. With this annotation, it ignored them."""

@@ -16,7 +16,7 @@ from barnabas.kube.cluster.listeners import Addresses
 from barnabas.kube.cluster.members import BROKER, CONTROLLER, Member
 from barnabas.kube.cluster.record import Layout, Record
 from barnabas.kube.cluster.spec import Listener
-from barnabas.server.settings.definitions import is_unneeded, node_definitions
+from barnabas.runtime.settings.definitions import is_unneeded, node_definitions
 
 KEYS_PATH: Final = "/etc/barnabas/keys"
 MIN_ISR: Final = "min.insync.replicas"

@@ -14,8 +14,8 @@ from barnabas.kube.runtime.kinds import Condition, NotReady, Outcome, Refused
 from barnabas.kube.runtime.queue import Queue
 from barnabas.kube.runtime.reconciler import Reconciler
 from barnabas.kube.runtime.reports import Reports
-from barnabas.server.logging import get_logger
-from barnabas.server.monitoring.metrics import Histogram
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.monitoring.metrics import Histogram
 
 log = get_logger("barnabas.operator")
 

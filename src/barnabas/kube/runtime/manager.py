@@ -17,7 +17,7 @@ from barnabas.kube.runtime.driver import Driver
 from barnabas.kube.runtime.kinds import Kind, NotReady, Resource, SpecT, StatusT
 from barnabas.kube.runtime.reconciler import Context, Reconciler, watched_types
 from barnabas.kube.runtime.reports import Reports
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.operator")
 

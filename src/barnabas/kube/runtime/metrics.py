@@ -5,7 +5,7 @@ from collections import Counter
 from barnabas.kube.api.lease import Lease
 from barnabas.kube.runtime.conditions import is_ready
 from barnabas.kube.runtime.manager import Manager
-from barnabas.server.monitoring.metrics import Metrics, Reading
+from barnabas.runtime.monitoring.metrics import Metrics, Reading
 
 
 def add_metrics(metrics: Metrics, manager: Manager, lease: Lease) -> None:

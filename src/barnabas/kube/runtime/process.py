@@ -18,11 +18,11 @@ from barnabas.kube.api.objects import OPERATOR, Key
 from barnabas.kube.runtime.manager import Manager
 from barnabas.kube.runtime.metrics import add_metrics
 from barnabas.kube.runtime.reconciler import Reconciler
-from barnabas.server.failure import NodeFailure
-from barnabas.server.process import NodeProcess, run_process
-from barnabas.server.service.program import watched
-from barnabas.server.service.sources import log_variables
-from barnabas.server.settings.settings import Given, Settings
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.process import NodeProcess, run_process
+from barnabas.runtime.settings.settings import Given, Settings
+from barnabas.service.program import watched
+from barnabas.service.sources import log_variables
 
 
 @dataclass(frozen=True, slots=True)

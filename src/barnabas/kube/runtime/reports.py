@@ -9,7 +9,7 @@ from barnabas.kube.api.errors import ApiError, Conflict
 from barnabas.kube.api.objects import OPERATOR, Object, key_of, timestamp, type_of
 from barnabas.kube.runtime.conditions import conditions_of, status_after
 from barnabas.kube.runtime.kinds import Outcome
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.operator")
 

@@ -13,8 +13,8 @@ import trio
 from barnabas.local.errors import ClusterError
 from barnabas.local.services.service import Service
 from barnabas.net.real_clock import RealClock
-from barnabas.server.failure import cause_of
-from barnabas.server.logging import set_up_embedded
+from barnabas.runtime.failure import cause_of
+from barnabas.runtime.logging import set_up_embedded
 from barnabas.server.requests.injected_failures import FIXTURE_CLIENT_ID
 
 _START_SECONDS: Final = 120.0

@@ -12,9 +12,9 @@ from barnabas.operations.backup.archive import Backup, losses
 from barnabas.operations.backup.files import FOLDER, MetadataFiles
 from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.events import Notice, Report, ignore
-from barnabas.server.failure import NodeFailure
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.quorum.metadata_directory import metadata_home
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.running_quorum import refuse_to_revive_a_voter
 from barnabas.storage.disk.disk import StorageError
 

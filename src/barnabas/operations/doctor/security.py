@@ -14,17 +14,17 @@ import trio
 from barnabas.net.addresses import is_loopback
 from barnabas.operations.doctor.finding import Examination, Finding, Severity
 from barnabas.operations.wording import listed, named_brokers
-from barnabas.server.quorum.config import bootstrap_servers
-from barnabas.server.settings.endpoints import (
+from barnabas.runtime.settings.endpoints import (
     ListenerAddress,
     advertised_listeners,
     controller_listener_names,
     listeners,
     security_protocol,
 )
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.settings import Settings, SettingsError
+from barnabas.runtime.tls.expiry import certificate_end
+from barnabas.server.quorum.config import bootstrap_servers
 from barnabas.server.startup.initial_users import OLD, REVEALING
-from barnabas.server.tls.expiry import certificate_end
 
 _READ: Final = (
     "listeners",

@@ -10,7 +10,7 @@ from typing import Final, TypeVar
 import trio
 
 from barnabas.operations.errors import InvalidInput, OperationError
-from barnabas.server.async_bucket import AsyncBucket, open_async_bucket
+from barnabas.runtime.async_bucket import AsyncBucket, open_async_bucket
 from barnabas.storage.bucket.bucket import LARGEST_PAGE, PAGE
 from barnabas.storage.bucket.errors import BucketError, Missing
 from barnabas.storage.bucket.location import BucketLocation, LocationError

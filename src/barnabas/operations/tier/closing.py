@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from barnabas.operations.tier.edges import read_end
 from barnabas.protocol.records.crc32c import crc32c
-from barnabas.server.async_bucket import AsyncBucket
+from barnabas.runtime.async_bucket import AsyncBucket
 from barnabas.storage.remote.cut_transactions import lost_markers
 from barnabas.storage.remote.head import History
 from barnabas.storage.remote.index import index_of

@@ -10,7 +10,7 @@ from barnabas.operations.errors import InvalidInput
 from barnabas.operations.tier.access import bucket_failures, folders_in, for_all, read_document, read_head
 from barnabas.operations.wording import listed
 from barnabas.protocol.types import parse_uuid
-from barnabas.server.async_bucket import AsyncBucket
+from barnabas.runtime.async_bucket import AsyncBucket
 from barnabas.storage.remote.documents import DamagedObject
 from barnabas.storage.remote.head import Head
 from barnabas.storage.remote.names import TOPIC, cluster_folder

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from barnabas.operations.tier.access import read_head
-from barnabas.server.async_bucket import AsyncBucket
+from barnabas.runtime.async_bucket import AsyncBucket
 from barnabas.server.remote_batches import producers_before
 from barnabas.storage.bucket.errors import Missing
 from barnabas.storage.producers.state import ProducerState

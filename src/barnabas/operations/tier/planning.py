@@ -26,7 +26,7 @@ from barnabas.operations.tier.contents import StoredTopic, bucket_contents
 from barnabas.operations.tier.edges import Edges, read_edges
 from barnabas.operations.wording import counted, listed
 from barnabas.protocol.errors import WireError
-from barnabas.server.async_bucket import AsyncBucket
+from barnabas.runtime.async_bucket import AsyncBucket
 from barnabas.storage.remote.names import cluster_folder
 
 _NOT_RESTORED: Final = frozenset(

@@ -30,7 +30,7 @@ from barnabas.operations.tier.closing import closed
 from barnabas.operations.tier.contents import StoredPartition, stored_partition
 from barnabas.operations.tier.planning import TopicRestore, restore_source_of
 from barnabas.operations.wording import listed
-from barnabas.server.async_bucket import AsyncBucket
+from barnabas.runtime.async_bucket import AsyncBucket
 from barnabas.storage.bucket.errors import Conflict, Missing
 from barnabas.storage.remote.decisions import without_producers
 from barnabas.storage.remote.documents import DamagedObject, encode

@@ -18,7 +18,7 @@ from barnabas.operations.events import Progress, Report, ignore
 from barnabas.operations.tier.access import Unfolded, bucket_failures, for_all, read_head, sizes_in, unfold
 from barnabas.operations.tier.contents import StoredTopic, bucket_contents
 from barnabas.protocol.records.batch import CorruptRecords, iter_batches
-from barnabas.server.async_bucket import AsyncBucket
+from barnabas.runtime.async_bucket import AsyncBucket
 from barnabas.storage.bucket.errors import Missing
 from barnabas.storage.remote.documents import DamagedObject
 from barnabas.storage.remote.head import Head

@@ -18,7 +18,7 @@ from barnabas.client.positions import ConsumerRecord
 from barnabas.registry.errors import store_failed
 from barnabas.registry.records import UnreadableRecord, decode
 from barnabas.registry.state import State
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.registry.log_reader")
 

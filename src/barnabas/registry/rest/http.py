@@ -12,8 +12,8 @@ from barnabas.registry.permissions import EVERYTHING, Rights
 from barnabas.registry.rest.api import Api, Call, Plain, read_json
 from barnabas.registry.rest.apicurio import pages as apicurio
 from barnabas.registry.rest.response_cache import KeptAnswers
-from barnabas.server.http.router import path_parts
-from barnabas.server.http.server import Answer, Handler, HttpError, HttpRequest
+from barnabas.runtime.http.router import path_parts
+from barnabas.runtime.http.server import Answer, Handler, HttpError, HttpRequest
 
 _TYPE: Final = "application/vnd.schemaregistry.v1+json"
 

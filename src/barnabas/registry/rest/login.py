@@ -13,8 +13,8 @@ from typing import Final
 from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.registry.permissions import EVERYBODY, Rule, read_rule
 from barnabas.registry.rest.passwords import Password, is_plain, parse_password
-from barnabas.server.http.server import Answer, Handler, HttpRequest
-from barnabas.server.settings.properties import parse_properties, read_properties
+from barnabas.runtime.http.server import Answer, Handler, HttpRequest
+from barnabas.runtime.settings.properties import parse_properties, read_properties
 
 _KEPT_COMMA: Final = "\udfff"
 """Stands for an escaped comma while the file is parsed. No decoded text has a lone surrogate."""

@@ -9,9 +9,9 @@ from typing import Final
 from barnabas.registry.errors import RegistryError
 from barnabas.registry.log.reader import LogReader
 from barnabas.registry.rest.routes import find_route
-from barnabas.server.http.router import path_parts
-from barnabas.server.http.server import Answer, Handler, HttpError, HttpRequest
-from barnabas.server.monitoring.metrics import Histogram, Metrics
+from barnabas.runtime.http.router import path_parts
+from barnabas.runtime.http.server import Answer, Handler, HttpError, HttpRequest
+from barnabas.runtime.monitoring.metrics import Histogram, Metrics
 
 _OTHER: Final = "other"
 """The label for requests that match no route."""

@@ -9,7 +9,7 @@ from collections.abc import Hashable
 from typing import Final
 
 from barnabas.registry.state import State
-from barnabas.server.http.server import Answer
+from barnabas.runtime.http.server import Answer
 
 _MOST_BYTES: Final = 4 * 1024 * 1024
 _OVERHEAD: Final = 500

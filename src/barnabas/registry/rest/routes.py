@@ -10,7 +10,7 @@ from typing import Final
 from barnabas.registry.errors import no_such_page
 from barnabas.registry.permissions import Operation, Rights
 from barnabas.registry.subjects import Subject
-from barnabas.server.http.router import Match, Router
+from barnabas.runtime.http.router import Match, Router
 
 READ, WRITE, DELETE, CONFIGURE = Operation
 SHOWN: Final = None

@@ -28,8 +28,8 @@ from barnabas.protocol.error_replies import errors_of
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import Struct
 from barnabas.protocol.types import ZERO_UUID, uuid_text
+from barnabas.runtime.settings.provided_values import hidden
 from barnabas.server.rights import on_cluster
-from barnabas.server.settings.provided_values import hidden
 
 if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage

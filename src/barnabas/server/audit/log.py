@@ -27,6 +27,9 @@ from barnabas.client.producer.producer import SupervisedProducer
 from barnabas.metadata.image import MetadataImage
 from barnabas.net.transport import Network
 from barnabas.protocol.api_keys import ApiKey
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.audit.lines import (
     ACTS,
     SOMETIMES_ACTS,
@@ -38,11 +41,8 @@ from barnabas.server.audit.lines import (
     parts_of,
     refusal,
 )
-from barnabas.server.environment import Environment
-from barnabas.server.logging import get_logger
 from barnabas.server.requests.dispatch import Handler, Request
 from barnabas.server.rights import Action
-from barnabas.server.settings.settings import Settings
 
 if TYPE_CHECKING:
     from barnabas.server.authentication.sasl import LoginRefused

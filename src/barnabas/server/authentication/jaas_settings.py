@@ -13,7 +13,7 @@ from typing import Final
 
 from barnabas.client.authentication.jaas import parse_jaas
 from barnabas.client.authentication.jaas_file import JAAS_FILE, jaas_section, module_of
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.settings import Settings, SettingsError
 
 _NAME: Final = "sasl.jaas.config"
 _SECTION: Final = "KafkaServer"

@@ -16,9 +16,9 @@ from typing import Any, Final
 import msgspec
 import trio
 
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.settings.settings import SettingsError
 from barnabas.server.authentication.oauthbearer import BadToken, Claims, KeysAreOld
-from barnabas.server.logging import get_logger
-from barnabas.server.settings.settings import SettingsError
 
 try:
     import jwt

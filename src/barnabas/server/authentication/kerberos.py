@@ -13,10 +13,10 @@ from typing import Final
 from barnabas.client.authentication.kafka_opts import use_kerberos_file
 from barnabas.client.authentication.kerberos_login import EXTRA, NO_LAYER, KerberosLogin
 from barnabas.client.authentication.sasl import GSSAPI
+from barnabas.runtime.principal import Principal
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.authentication.kerberos_names import local_name, parse_rules
-from barnabas.server.authentication.principal import Principal
 from barnabas.server.authentication.sasl import LoginRefused, invalid_credentials
-from barnabas.server.settings.settings import Settings, SettingsError
 
 try:
     import gssapi  # pyright: ignore[reportMissingImports]

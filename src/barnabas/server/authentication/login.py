@@ -23,10 +23,11 @@ from typing import Any, Final, TypeAlias
 from barnabas.client.authentication.sasl import GSSAPI
 from barnabas.metadata.users import SCRAM_MECHANISMS, UsersImage, token_credential
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError
+from barnabas.runtime.principal import BROKER, Principal
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.authentication.jaas_settings import find_jaas, required_jaas
 from barnabas.server.authentication.oauthbearer import BEARER, BearerExchange, Claims, TokenRules
 from barnabas.server.authentication.oauthbearer_settings import token_check
-from barnabas.server.authentication.principal import BROKER, Principal
 from barnabas.server.authentication.sasl import (
     PLAIN,
     SCRAM,
@@ -36,7 +37,6 @@ from barnabas.server.authentication.sasl import (
     ScramExchange,
     TokenLogin,
 )
-from barnabas.server.settings.settings import Settings, SettingsError
 
 Users: TypeAlias = Callable[[], UsersImage]
 """The users in the newest metadata."""

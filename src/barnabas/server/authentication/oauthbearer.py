@@ -16,7 +16,7 @@ from typing import Any, Final, TypeAlias
 
 import msgspec
 
-from barnabas.server.authentication.principal import Principal
+from barnabas.runtime.principal import Principal
 from barnabas.server.authentication.sasl import LoginRefused, invalid_credentials
 
 BEARER: Final = "OAUTHBEARER"

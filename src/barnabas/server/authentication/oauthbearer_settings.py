@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from barnabas.client.authentication.token_endpoint import Timeouts, check_address, fetch
 from barnabas.client.authentication.tokens import Renewal, TokenEndpoint
 from barnabas.client.tls.properties import context_of_properties
+from barnabas.runtime.settings.definitions import Value
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.authentication.jaas_settings import find_jaas
 from barnabas.server.authentication.oauthbearer import BEARER, Claims, TokenRules, unsigned_claims
-from barnabas.server.settings.definitions import Value
-from barnabas.server.settings.settings import Settings, SettingsError
 
 if TYPE_CHECKING:
     import ssl

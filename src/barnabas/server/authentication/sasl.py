@@ -16,7 +16,7 @@ from typing import Final, Protocol
 import msgspec
 
 from barnabas.metadata.records import UserScramCredentialRecord
-from barnabas.server.authentication.principal import Principal
+from barnabas.runtime.principal import Principal
 
 PLAIN: Final = "PLAIN"
 SCRAM: Final = {"SCRAM-SHA-256": "sha256", "SCRAM-SHA-512": "sha512"}

@@ -23,7 +23,7 @@ from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFe
 from barnabas.protocol.messages.produce import ProduceRequest
 from barnabas.protocol.records.batch import looks_transactional
 from barnabas.protocol.streams_topology import topics_of
-from barnabas.server.authentication.principal import Principal
+from barnabas.runtime.principal import Principal
 from barnabas.server.authorization.needs import Each, Verdict, Whole, asks, refuse, rule, sort_out, subject_of, topic_of
 from barnabas.server.authorization.operations import ON_GROUP
 from barnabas.server.requests.dispatch import Request

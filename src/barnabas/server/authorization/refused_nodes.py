@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.protocol.acls import AclOperation
-from barnabas.server.authentication.principal import ANONYMOUS
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.principal import ANONYMOUS
 from barnabas.server.rights import Action, on_cluster
 
 if TYPE_CHECKING:

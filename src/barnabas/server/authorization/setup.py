@@ -10,13 +10,13 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
 
 from barnabas.metadata.authorizer import Authorizer
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.rights import Action, Rights
-from barnabas.server.settings.settings import Settings, SettingsError
 
 if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
+    from barnabas.runtime.environment import Environment
     from barnabas.server.audit.log import AuditLog
-    from barnabas.server.environment import Environment
     from barnabas.server.requests.dispatch import Guard, Request
 
 Node: TypeAlias = Literal["broker", "controller"]

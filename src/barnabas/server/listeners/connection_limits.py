@@ -12,8 +12,8 @@ from collections.abc import Callable, Sequence
 from math import inf
 from typing import Final
 
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.quotas.token_bucket import TokenBucket
-from barnabas.server.settings.settings import Settings, SettingsError
 
 _COUNT: Final = "max.connections"
 _RATE: Final = "max.connection.creation.rate"

@@ -19,27 +19,27 @@ from msgspec.structs import replace
 from barnabas.metadata.users import UsersImage
 from barnabas.net.addresses import host_of
 from barnabas.net.transport import BACKLOG, Listener, Network, Transport
-from barnabas.server.authentication.principal import ANONYMOUS
-from barnabas.server.environment import wall_clock_ms
-from barnabas.server.failure import NodeFailure
-from barnabas.server.listeners.accept_errors import AcceptTrouble
+from barnabas.runtime.accept_errors import AcceptTrouble
+from barnabas.runtime.environment import wall_clock_ms
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.monitoring.connection_warnings import Complaints
+from barnabas.runtime.monitoring.metrics import ServerStatistics
+from barnabas.runtime.principal import ANONYMOUS
+from barnabas.runtime.settings.endpoints import ListenerAddress, advertised_listeners, inter_broker_listener, listeners
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.listeners.connection_limits import Room
-from barnabas.server.logging import get_logger
-from barnabas.server.monitoring.connection_warnings import Complaints
-from barnabas.server.monitoring.metrics import ServerStatistics
 from barnabas.server.requests.connection import Connection, ConnectionContext, ConnectionLimits
 from barnabas.server.requests.dispatch import ApiTable
 from barnabas.server.requests.outbox import Outbox
 from barnabas.server.requests.request_memory import RequestMemory
-from barnabas.server.settings.endpoints import ListenerAddress, advertised_listeners, inter_broker_listener, listeners
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.timers import Timers
 
 if TYPE_CHECKING:
+    from barnabas.runtime.tls import TlsListener
     from barnabas.server.audit.log import AuditLog
     from barnabas.server.authentication.login import Logins
     from barnabas.server.quotas.limits import ClientQuotas
-    from barnabas.server.tls import TlsListener
 
 log = get_logger("barnabas.server.listener")
 
@@ -360,7 +360,7 @@ def _tls_listeners(
     names = [endpoint.name for endpoint in endpoints if endpoint.protocol.endswith("SSL")]
     if not names:
         return {}
-    from barnabas.server.tls import TlsListener  # noqa: PLC0415 - saves 20 ms at start
+    from barnabas.runtime.tls import TlsListener  # noqa: PLC0415 - saves 20 ms at start
 
     return {name: TlsListener(settings, name, complaints, before.get(name)) for name in names}
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from barnabas.runtime.monitoring.metrics import ApiStatistics, Metrics, Reading
 from barnabas.server.listeners.listener import Server
-from barnabas.server.monitoring.metrics import ApiStatistics, Metrics, Reading
 
 
 def add_server_metrics(metrics: Metrics, server: Server) -> None:

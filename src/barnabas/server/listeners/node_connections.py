@@ -16,8 +16,8 @@ from barnabas.client.network.connection import (
 from barnabas.client.network.login_network import LoginNetwork
 from barnabas.net.addresses import host_port_text
 from barnabas.net.transport import Network
-from barnabas.server.settings.endpoints import controller_listener_names, security_protocol
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.endpoints import controller_listener_names, security_protocol
+from barnabas.runtime.settings.settings import Settings, SettingsError
 
 if TYPE_CHECKING:
     import trio
@@ -66,7 +66,7 @@ def network_to(listener: str, settings: Settings, network: Network) -> Network:
 def _with_tls(network: Network, settings: Settings, listener: str, before: Network | None = None) -> Network:
     if not (security_protocol(settings, listener) or "").endswith("SSL"):
         return network
-    from barnabas.server.tls import encrypted  # noqa: PLC0415 - saves 20 ms at start
+    from barnabas.runtime.tls import encrypted  # noqa: PLC0415 - saves 20 ms at start
 
     return encrypted(network, settings, listener, before)
 

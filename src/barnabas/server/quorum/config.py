@@ -6,7 +6,7 @@ from barnabas.net.addresses import parse_host_port
 from barnabas.raft.config import RaftConfig
 from barnabas.raft.trimming import SnapshotLimits
 from barnabas.raft.voters import VoterEndpoint
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.storage.config import LogConfig
 
 

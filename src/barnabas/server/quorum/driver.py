@@ -46,9 +46,9 @@ from barnabas.raft.roles.resigned import Resigned
 from barnabas.raft.roles.role import Role
 from barnabas.raft.trimming import SnapshotLimits
 from barnabas.raft.voters import VoterEndpoint, VoterSet
-from barnabas.server.environment import Threads, in_thread
-from barnabas.server.failure import NodeFailure
-from barnabas.server.logging import get_logger
+from barnabas.runtime.environment import Threads, in_thread
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import get_logger
 from barnabas.server.quorum.committed_batch import CommittedBatch, committed_batch
 from barnabas.server.quorum.metadata_log import MetadataLog, encode_batch, split_records, whole_batches
 from barnabas.server.quorum.peers import Peers

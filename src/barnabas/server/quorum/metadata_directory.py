@@ -15,11 +15,11 @@ from contextlib import suppress
 from typing import Final
 
 from barnabas.raft.checkpoint import FIRST, checkpoint_name
-from barnabas.server.failure import NodeFailure
-from barnabas.server.logging import get_logger
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.quorum.metadata_log import METADATA_FOLDER, QUORUM_STATE, RESTORED_FOLDER
 from barnabas.server.settings.log_dirs import log_directories
-from barnabas.server.settings.settings import Settings
 from barnabas.storage.disk.checkpoint import META_PROPERTIES
 from barnabas.storage.disk.disk import Disk, StorageError
 from barnabas.storage.disk.folder_names import is_segment, partition_of

@@ -37,8 +37,8 @@ from barnabas.raft.log_view import Batch, EpochOffset, LogView
 from barnabas.raft.ready import LeaderChange, Payload, VoterChange
 from barnabas.raft.trimming import SegmentSize
 from barnabas.raft.voters import VoterHistory, VoterSet
-from barnabas.server.failure import NodeFailure
-from barnabas.server.logging import get_logger
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import get_logger
 from barnabas.server.quorum.commit_checkpoint import CommittedNote, parse_note
 from barnabas.server.quorum.snapshot_files import SnapshotFiles
 from barnabas.storage.config import LogConfig

@@ -18,8 +18,8 @@ from barnabas.protocol.errors import ErrorCode, LocalProtocolError
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.raft.messages import FetchRequest, FetchSnapshotRequest
 from barnabas.raft.ready import Message
+from barnabas.runtime.logging import get_logger
 from barnabas.server.listeners.node_connections import NOT_A_NODE, connect_node
-from barnabas.server.logging import get_logger
 
 log = get_logger("barnabas.server.quorum_peers")
 

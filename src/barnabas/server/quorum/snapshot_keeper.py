@@ -24,9 +24,9 @@ from barnabas.raft.node import RaftNode
 from barnabas.raft.ready import SnapshotPart
 from barnabas.raft.trimming import Kept, SnapshotLimits
 from barnabas.raft.voters import VoterSet
-from barnabas.server.environment import Threads
-from barnabas.server.failure import NodeFailure
-from barnabas.server.logging import get_logger
+from barnabas.runtime.environment import Threads
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import get_logger
 from barnabas.server.quorum.committed_batch import CommittedBatch
 from barnabas.server.quorum.metadata_log import MetadataLog
 from barnabas.server.wakeup import Bell

@@ -24,16 +24,16 @@ from barnabas.net.transport import Transport
 from barnabas.net.wrong_protocol import HTTP_ANSWER, foreign_protocol
 from barnabas.protocol.errors import RemoteProtocolError
 from barnabas.protocol.types import Part
-from barnabas.server.authentication.principal import ANONYMOUS, Principal
-from barnabas.server.logging import get_logger
-from barnabas.server.monitoring.metrics import ServerStatistics
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.monitoring.metrics import ServerStatistics
+from barnabas.runtime.principal import ANONYMOUS, Principal
 from barnabas.server.requests.outbox import Outbox
 from barnabas.server.requests.response_order import MAX_BYTES, MAX_IN_FLIGHT, Pipeline, Slot
 from barnabas.server.timers import Timer, Timers
 
 if TYPE_CHECKING:
+    from barnabas.runtime.monitoring.connection_warnings import Complaints
     from barnabas.server.authentication.login import Logins
-    from barnabas.server.monitoring.connection_warnings import Complaints
     from barnabas.server.quotas.limits import ClientQuotas
     from barnabas.server.requests.request_memory import RequestMemory
     from barnabas.server.rights import Subject

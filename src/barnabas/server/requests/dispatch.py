@@ -25,10 +25,10 @@ from barnabas.protocol.errors import ErrorCode, LocalProtocolError, RemoteProtoc
 from barnabas.protocol.framing import RequestHeader
 from barnabas.protocol.messages.api_versions import ApiVersionsResponse
 from barnabas.protocol.messages.index import APIS as API_NAMES
-from barnabas.server.authentication.principal import Principal
-from barnabas.server.late_imports import import_late
-from barnabas.server.logging import get_logger
-from barnabas.server.monitoring.metrics import ApiStatistics
+from barnabas.runtime.late_imports import import_late
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.monitoring.metrics import ApiStatistics
+from barnabas.runtime.principal import Principal
 from barnabas.server.requests.apis import APIS, OWN, served_request_class
 from barnabas.server.requests.connection import Connection, KnownHeader
 from barnabas.server.requests.response_order import Slot

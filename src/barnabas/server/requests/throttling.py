@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from barnabas.protocol.framing import RequestHeader
     from barnabas.protocol.message import ResponseMessage
     from barnabas.protocol.types import Part
-    from barnabas.server.authentication.principal import Principal
+    from barnabas.runtime.principal import Principal
     from barnabas.server.requests.connection import Connection
 
 _LONGEST_MS: Final = 2**31 - 1

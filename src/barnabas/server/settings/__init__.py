@@ -1,4 +1,1 @@
-"""A node's settings: their definitions, where their values come from, and the rules between them.
-
-Every other subpackage reads it. It uses none of them.
-"""
+"""The rules between a node's settings. `barnabas.runtime.settings` reads them."""

@@ -6,7 +6,7 @@ import os
 from collections.abc import Sequence
 from typing import Final
 
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.storage.disk.folder_names import is_claimed
 
 _NAMES: Final = ("log.dirs", "log.dir")

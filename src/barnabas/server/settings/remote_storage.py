@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.settings import Settings, SettingsError
 
 if TYPE_CHECKING:
     from barnabas.storage.bucket.location import BucketLocation

@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import Literal
 
 from barnabas.metadata.topic_configs import MIN_INSYNC_REPLICAS
-from barnabas.server.settings.endpoints import controller_listener_names
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.settings.endpoints import controller_listener_names
+from barnabas.runtime.settings.settings import Settings
 
 Role = Literal["broker", "controller"]
 

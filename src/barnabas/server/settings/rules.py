@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.settings.settings import Settings
 
 
 class Rule(msgspec.Struct, frozen=True):

@@ -18,12 +18,12 @@ from barnabas.metadata.records import decode_record
 from barnabas.net.transport import Network
 from barnabas.protocol.types import ZERO_UUID, random_uuid
 from barnabas.raft.checkpoint import FIRST, CorruptCheckpoint, checkpoint_name, decode_checkpoint
-from barnabas.server.environment import Environment
-from barnabas.server.failure import NodeFailure
-from barnabas.server.logging import get_logger
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.quorum.config import bootstrap_servers
 from barnabas.server.quorum.metadata_log import METADATA_FOLDER
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.format import (
     Formatted,
     check_owner,

@@ -20,13 +20,13 @@ from barnabas.net.addresses import parse_host_port
 from barnabas.protocol.types import ZERO_UUID, parse_uuid, uuid_text
 from barnabas.raft.checkpoint import FIRST, checkpoint_name
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
-from barnabas.server.failure import NodeFailure
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.settings.endpoints import advertised_listeners, controller_listener_names
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.quorum.metadata_directory import former_home, metadata_home, was_used
 from barnabas.server.quorum.metadata_log import METADATA_FOLDER, first_checkpoint
-from barnabas.server.settings.endpoints import advertised_listeners, controller_listener_names
 from barnabas.server.settings.log_dirs import log_directories
 from barnabas.server.settings.roles import parts_of
-from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.initial_users import configured_users
 from barnabas.storage.disk.checkpoint import META_PROPERTIES, CorruptCheckpoint, MetaProperties
 from barnabas.storage.disk.disk import Disk, StorageError

@@ -28,7 +28,7 @@ from barnabas.metadata.users import (
     credential_of,
     salted,
 )
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.settings import Settings, SettingsError
 
 SETTING: Final = "barnabas.first.users"
 REVEALING: Final = "barnabas.users.with.revealing.salt"

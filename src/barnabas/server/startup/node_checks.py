@@ -16,10 +16,8 @@ from barnabas.metadata.tiered_topics import check_local_retention
 from barnabas.metadata.topic_configs import MIN_INSYNC_REPLICAS, BrokerConfigs
 from barnabas.net.addresses import is_loopback, parse_host_port
 from barnabas.protocol.errors import WireError
-from barnabas.server.authentication.principal import ANONYMOUS
-from barnabas.server.authorization.setup import CLASS_NAME, SUPER_USERS, authorizer
-from barnabas.server.quorum.config import bootstrap_servers
-from barnabas.server.settings.endpoints import (
+from barnabas.runtime.principal import ANONYMOUS
+from barnabas.runtime.settings.endpoints import (
     advertised_listeners,
     controller_listener_names,
     http_address,
@@ -27,11 +25,13 @@ from barnabas.server.settings.endpoints import (
     listeners,
     security_protocol,
 )
+from barnabas.runtime.settings.settings import Settings, SettingsError
+from barnabas.server.authorization.setup import CLASS_NAME, SUPER_USERS, authorizer
+from barnabas.server.quorum.config import bootstrap_servers
 from barnabas.server.settings.log_dirs import log_directories
 from barnabas.server.settings.remote_storage import given_location, has_bucket, tiering_notes
 from barnabas.server.settings.roles import Role
 from barnabas.server.settings.rules import HEARTBEATS, OF_BOTH_ROLES, OF_BROKERS, UNWISE
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.security_checks import (
     check_controllers_login,
     check_security_at_start,

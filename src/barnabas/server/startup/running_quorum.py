@@ -25,13 +25,13 @@ from barnabas.raft.checkpoint import FIRST
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.messages import VoteRequest, VoteResponse
 from barnabas.raft.voters import ReplicaKey, VoterEndpoint
-from barnabas.server.failure import NodeFailure
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.listeners.node_connections import network_to
-from barnabas.server.logging import get_logger
 from barnabas.server.quorum.config import bootstrap_servers
 from barnabas.server.quorum.metadata_log import METADATA_TOPIC
 from barnabas.server.quorum.wire import request_to_wire, response_from_wire
-from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.format import controller_listener
 
 log = get_logger("barnabas.server.running_quorum")

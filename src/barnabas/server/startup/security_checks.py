@@ -11,14 +11,14 @@ from collections.abc import Iterator, Mapping
 from difflib import get_close_matches
 from typing import Final, NamedTuple
 
-from barnabas.server.settings.definitions import node_definitions
-from barnabas.server.settings.endpoints import (
+from barnabas.runtime.settings.definitions import node_definitions
+from barnabas.runtime.settings.endpoints import (
     controller_listener_names,
     inter_broker_listener,
     listeners,
     security_protocol,
 )
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.settings import Settings, SettingsError
 
 _OF_LISTENER: Final = "listener.name."
 _MECHANISMS: Final = ("plain", "scram-sha-256", "scram-sha-512", "oauthbearer", "gssapi")

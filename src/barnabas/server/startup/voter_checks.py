@@ -16,11 +16,11 @@ import trio
 from barnabas.protocol.types import uuid_text
 from barnabas.raft.config import Identity
 from barnabas.raft.voters import ReplicaKey, VoterSet
-from barnabas.server.failure import NodeFailure
-from barnabas.server.logging import get_logger
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.quorum.metadata_directory import former_home, was_used
 from barnabas.server.quorum.metadata_log import METADATA_FOLDER
-from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.format import configured_voters
 from barnabas.storage.disk.checkpoint import META_PROPERTIES, MetaProperties
 from barnabas.storage.disk.disk import Disk

@@ -16,8 +16,8 @@ from barnabas import __version__
 from barnabas.client.background import Background
 from barnabas.client.cluster import Cluster
 from barnabas.protocol.acls import AclOperation
-from barnabas.server.environment import in_thread
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.environment import in_thread
+from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.sql.catalog import Catalog
 from barnabas.sql.engine import monitoring
 from barnabas.sql.engine.commands.log import CommandLog

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 import trio
 
 from barnabas.client.errors import ClientError
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.sql.engine.context import Context, Request
 from barnabas.sql.engine.statements.queries import server_name, visible_queries
 from barnabas.sql.engine.transient.routing import Routing

@@ -10,7 +10,7 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.types import Send
 
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.sql.engine.engine import Engine
 from barnabas.sql.engine.refusals import Refused
 from barnabas.sql.engine.session import Session

@@ -12,12 +12,12 @@ import trio
 from starlette.requests import Request
 
 from barnabas.registry.rest.login import known_user
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
+from barnabas.service.web.sessions import Guesses
 from barnabas.sql.engine.engine import Engine
 from barnabas.sql.engine.refusals import Refused, too_many, unauthenticated
 from barnabas.sql.engine.session import User
 from barnabas.sql.rest.settings import RestSettings
-from barnabas.web.sessions import Guesses
 
 log = get_logger("barnabas.sql.rest")
 

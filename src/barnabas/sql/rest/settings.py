@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from barnabas.registry.rest.login import User, users_of_setting
-from barnabas.web import settings as web
+from barnabas.service.web import settings as web
 
 METHOD: Final = "authentication.method"
 USERS: Final = "barnabas.http.users.file"

@@ -22,8 +22,8 @@ from barnabas.net.http.client import exchange
 from barnabas.net.http.conversation import Request, Response
 from barnabas.net.tls import TlsNetwork, TlsTransport
 from barnabas.net.transport import Network, TlsError, Transport
-from barnabas.server.failure import NodeFailure
-from barnabas.server.http.server import Answer, HttpError, HttpLimits, HttpRequest, HttpServer
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.http.server import Answer, HttpError, HttpLimits, HttpRequest, HttpServer
 from barnabas.streams.errors import QueryError, StateUnavailable
 from barnabas.streams.queries.listener import Listening
 from barnabas.streams.queries.questions import Found, Question

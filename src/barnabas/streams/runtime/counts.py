@@ -9,7 +9,7 @@ from typing import Final
 import trio
 from msgspec.structs import asdict
 
-from barnabas.server.monitoring.metrics import Histogram
+from barnabas.runtime.monitoring.metrics import Histogram
 from barnabas.streams.errors import RecordError
 from barnabas.streams.runtime.waiting import log
 from barnabas.streams.task.task import Task

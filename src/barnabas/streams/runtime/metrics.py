@@ -10,10 +10,10 @@ from typing import Any, Final, get_args
 import trio
 
 from barnabas.net.transport import Network
-from barnabas.server.failure import NodeFailure
-from barnabas.server.http.server import Answer, HttpRequest, HttpServer, text_answer
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.monitoring.probes import add_readiness
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.http.server import Answer, HttpRequest, HttpServer, text_answer
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.monitoring.probes import add_readiness
 from barnabas.streams.errors import StreamsError
 from barnabas.streams.runtime.counts import Counts
 from barnabas.streams.status import InstanceState, InstanceStatus, Role

@@ -14,7 +14,7 @@ from barnabas.client import Admin, Producer
 from barnabas.client.config_kinds import TOPIC
 from barnabas.connect import ConnectError, FatalError, Header, RetriableError, Settings, Source, SourceRecord
 from barnabas.connect.runtime.offsets import topic as offsets_topic
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.testing.ports import free_base_port
 from tests.support.client.suite import new_topic
 from tests.support.connect.tasks import Heard, make_worker, records_of, running, until, values_of

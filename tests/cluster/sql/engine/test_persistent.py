@@ -6,7 +6,7 @@ import pytest
 import trio
 
 from barnabas.client import NewTopic
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.sql.engine.refusals import Refused
 from barnabas.sql.engine.transient import routing
 from barnabas.sql.errors import SqlError

@@ -20,7 +20,7 @@ from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.producer import Producer
 from barnabas.protocol.errors import ErrorCode
 from barnabas.registry.rest.http import handler
-from barnabas.server.http.server import HttpServer
+from barnabas.runtime.http.server import HttpServer
 from tests.simulation.scripted.script import play, until
 from tests.simulation.scripted.security.logins import kill_nodes
 from tests.simulation.world.cluster import Cluster, Violation

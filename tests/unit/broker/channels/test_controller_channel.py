@@ -28,11 +28,11 @@ from barnabas.protocol.messages.broker_registration import BrokerRegistrationReq
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.describe_quorum import DescribeQuorumRequest
 from barnabas.protocol.messages.envelope import EnvelopeRequest, EnvelopeResponse
-from barnabas.server.authentication.principal import Principal
+from barnabas.runtime.principal import Principal
+from barnabas.runtime.settings.endpoints import ListenerAddress
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.listeners.listener import Server
 from barnabas.server.requests.dispatch import ApiTable, Request
-from barnabas.server.settings.endpoints import ListenerAddress
-from barnabas.server.settings.settings import Settings
 from barnabas.server.timers import Timers
 from tests.support.logs import capture_logs
 

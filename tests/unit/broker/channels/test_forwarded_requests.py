@@ -25,7 +25,7 @@ from barnabas.protocol.messages.describe_quorum import DescribeQuorumRequest
 from barnabas.protocol.messages.elect_leaders import ElectLeadersRequest, ElectLeadersResponse
 from barnabas.protocol.messages.unregister_broker import UnregisterBrokerRequest
 from barnabas.protocol.messages.update_features import UpdateFeaturesRequest
-from barnabas.server.authentication.principal import ANONYMOUS, BROKER, Principal
+from barnabas.runtime.principal import ANONYMOUS, BROKER, Principal
 
 CREATE = CreateTopicsRequest(
     topics=[CreateTopicsRequest.CreatableTopic(name="a"), CreateTopicsRequest.CreatableTopic(name="b")]

@@ -14,8 +14,8 @@ from barnabas.broker.cleanup.compaction import CleanerConfig, LogCleaner
 from barnabas.broker.cleanup.metrics import add_cleaner_metrics
 from barnabas.broker.cleanup.wiring import cleaner_config
 from barnabas.protocol.records.builder import build_batch
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.settings.settings import Settings
 from barnabas.storage.disk.checkpoint import CLEANER_OFFSETS, parse_offsets
 from barnabas.storage.disk.disk import StorageError
 from tests.support.nodes.broker_harness import DIRECTORY_ID, BrokerHarness

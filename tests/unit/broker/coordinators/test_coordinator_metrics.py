@@ -17,7 +17,7 @@ from barnabas.replicated.groups.events import (
     OffsetsExpired,
     Rebalanced,
 )
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.monitoring.metrics import Metrics
 from tests.support.coordinators.ledger import TOPIC, LedgerHarness
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from barnabas.broker.coordinators.settings import consumer_config, group_config
 from barnabas.metadata.configs import ConfigsImage
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.settings import Settings, SettingsError
 
 
 def test_the_nodes_settings() -> None:

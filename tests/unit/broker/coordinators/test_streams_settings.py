@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from barnabas.broker.coordinators.settings import check_assignment_interval, group_config
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.settings import Settings, SettingsError
 
 
 def test_groups_get_the_nodes_settings_unless_they_have_their_own() -> None:

@@ -11,8 +11,8 @@ import structlog
 from barnabas.broker.handlers.configs.alter_loggers import alter_loggers
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
-from barnabas.server import logging
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime import logging
+from barnabas.runtime.settings.settings import Settings
 
 SET, DELETE, APPEND = 0, 1, 2
 FETCHER = "barnabas.broker.fetcher_task"

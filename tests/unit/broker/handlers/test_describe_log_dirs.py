@@ -12,7 +12,7 @@ from barnabas.protocol import codec
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.log_dirs import LogDirsAnswer
 from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest, DescribeLogDirsResponse
-from barnabas.server.environment import in_thread
+from barnabas.runtime.environment import in_thread
 from barnabas.storage.disk.disk import StorageError
 from tests.support.nodes.broker_harness import NOW_MS, BrokerHarness, FakeRequest, batch
 

@@ -25,9 +25,9 @@ from barnabas.protocol.messages.create_topics import CreateTopicsRequest, Create
 from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest
 from barnabas.protocol.messages.describe_topic_partitions import DescribeTopicPartitionsRequest
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
-from barnabas.server.authentication.principal import Principal
+from barnabas.runtime.principal import Principal
+from barnabas.runtime.settings.endpoints import ListenerAddress
 from barnabas.server.quorum.committed_batch import CommittedBatch
-from barnabas.server.settings.endpoints import ListenerAddress
 from tests.support.nodes.metadata_images import ImageSource, broker, topic
 
 ITSELF = ListenerAddress("PLAINTEXT", "here", 9092)

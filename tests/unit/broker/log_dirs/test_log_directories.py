@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from barnabas.broker.log_directories import LogDirectories
-from barnabas.server.failure import NodeFailure
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.startup.format import format_directory
 from barnabas.storage.disk.real_disk import RealDisk
 

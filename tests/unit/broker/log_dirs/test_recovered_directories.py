@@ -17,7 +17,7 @@ from barnabas.broker.log_dirs.recovered_directories import Pauses, ReturnedDirec
 from barnabas.broker.logs.loading import LogLoader
 from barnabas.metadata.records import DIRECTORY_LOST
 from barnabas.protocol.errors import ErrorCode
-from barnabas.server.environment import WatchedThreads
+from barnabas.runtime.environment import WatchedThreads
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import LogDirectory
 from tests.support.logs import capture_logs

@@ -11,7 +11,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from barnabas.broker.metrics.topics import Topic, add_topic_metrics, busiest
 from barnabas.broker.partitions.statistics import ReplicaStatistics, TopicStatistics
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.monitoring.metrics import Metrics
 from tests.support.nodes.broker_harness import BrokerHarness, batch
 
 PAGE_BYTES = 2_000_000

@@ -12,7 +12,7 @@ from barnabas.broker.background import EventLoopBackground
 from barnabas.broker.cleanup.housekeeping import HousekeepingConfig, LogHousekeeping
 from barnabas.broker.metrics.replicas import add_replica_metrics
 from barnabas.protocol.errors import ErrorCode
-from barnabas.server.monitoring.metrics import Metrics
+from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.storage.disk.checkpoint import HIGH_WATERMARKS
 from barnabas.storage.disk.disk import StorageError
 from tests.support.nodes.broker_harness import BrokerHarness, batch

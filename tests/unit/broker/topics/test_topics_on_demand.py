@@ -20,8 +20,8 @@ from barnabas.protocol.framing import RequestHeader
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.metadata import MetadataRequest
-from barnabas.server.authentication.principal import Principal
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.principal import Principal
+from barnabas.runtime.settings.settings import Settings
 from tests.support.nodes.metadata_images import ImageSource, broker, topic
 
 SETTINGS = Settings.of({"node.id": 1, "num.partitions": 4, "default.replication.factor": 2})

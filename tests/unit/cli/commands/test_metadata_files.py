@@ -18,7 +18,7 @@ from barnabas.protocol.records.builder import build_batch
 from barnabas.raft.checkpoint import FIRST, checkpoint_name, encode_checkpoint
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
-from barnabas.server.failure import NodeFailure
+from barnabas.runtime.failure import NodeFailure
 from barnabas.server.quorum.metadata_log import MetadataLog
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.checkpoint import MetaProperties

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from barnabas.cli.connection.access import Asked, resolve
+from barnabas.runtime.settings.settings import Settings
+from barnabas.runtime.tls import TlsListener
 from barnabas.server.settings.roles import parts_of
-from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.node_checks import check_node
-from barnabas.server.tls import TlsListener
 from tests.support.cli.command_harness import Run
 
 HOSTS = ("one.example", "two.example:9192", "[fd00::3]")

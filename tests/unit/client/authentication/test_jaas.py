@@ -9,9 +9,9 @@ from barnabas.client.authentication.jaas_file import JAAS_FILE
 from barnabas.client.authentication.kafka_opts import system_property
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.properties.security import security_settings
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.authentication.jaas_settings import find_jaas
 from barnabas.server.listeners.node_connections import network_to
-from barnabas.server.settings.settings import Settings, SettingsError
 
 FILE = """
 // from Kafka's guide

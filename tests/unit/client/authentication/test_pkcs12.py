@@ -15,8 +15,8 @@ from cryptography.hazmat.primitives.serialization import pkcs12
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.security import SecuritySettings, security_of
 from barnabas.client.tls.pkcs12 import read_pkcs12
-from barnabas.server.settings.settings import Settings, SettingsError
-from barnabas.server.tls import TlsListener
+from barnabas.runtime.settings.settings import Settings, SettingsError
+from barnabas.runtime.tls import TlsListener
 from tests.support.security.tls import HOST, STORES, authority
 
 PASSWORD = "changeit"

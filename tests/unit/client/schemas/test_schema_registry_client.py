@@ -15,7 +15,7 @@ from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import Compatibility, Reference, Schema, SchemaVersion
 from barnabas.net.memory import MemoryNetwork
 from barnabas.registry.rest.login import read_users, with_login
-from barnabas.server.http.server import Answer, HttpRequest, json_answer, text_answer
+from barnabas.runtime.http.server import Answer, HttpRequest, json_answer, text_answer
 from tests.support.registry.registry_server import REGISTRY, registry_handler, serving
 
 ITEM = Schema('{"type":"record","name":"Item","fields":[]}')

@@ -16,7 +16,7 @@ from barnabas.client.errors import NoRegistryAvailable
 from barnabas.client.schemas import AvroSerializer, Schema, SchemaDeserializer, SchemaRegistry
 from barnabas.client.schemas.framing import prefix
 from barnabas.protocol.records.builder import build_batch
-from barnabas.server.http.server import Answer, HttpRequest
+from barnabas.runtime.http.server import Answer, HttpRequest
 from tests.support.client.fake_brokers import FakeCluster
 from tests.support.client.fake_group import FakeGroup
 from tests.support.registry.registry_server import REGISTRY, registry_handler, serving

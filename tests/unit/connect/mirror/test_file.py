@@ -16,8 +16,8 @@ from barnabas.connect.connectors.mirror.settings import (
 )
 from barnabas.connect.mirror_maker.flows import MirrorMakerFile
 from barnabas.connect.runtime.worker import Worker
-from barnabas.server.settings.properties import parse_properties
-from barnabas.server.settings.settings import SettingsError
+from barnabas.runtime.settings.properties import parse_properties
+from barnabas.runtime.settings.settings import SettingsError
 from tests.support.connect.tasks import make_worker
 
 PAGE = (DOCS / "connect" / "mirrormaker.md").read_text()

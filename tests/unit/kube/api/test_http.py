@@ -12,8 +12,8 @@ from barnabas.kube.api.http import connect
 from barnabas.kube.api.objects import SECRET
 from barnabas.kube.api.transport import Request, Response
 from barnabas.net.transport import TcpNetwork
-from barnabas.server.failure import NodeFailure
-from barnabas.server.http.server import Answer, HttpServer, json_answer, text_answer
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.http.server import Answer, HttpServer, json_answer, text_answer
 
 GET = Request("get", SECRET, "default", "a")
 

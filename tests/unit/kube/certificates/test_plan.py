@@ -18,8 +18,8 @@ from barnabas.kube.certificates.entries import encoded, entries
 from barnabas.kube.certificates.plan import Wanted, Write, next_step
 from barnabas.kube.certificates.rotation import signer
 from barnabas.kube.certificates.spec import CertificateAuthority, ListenerCertificate
-from barnabas.server.tls import renewal
-from barnabas.server.tls.replacement_checks import handshake_error, trusting_anybody
+from barnabas.runtime.tls import renewal
+from barnabas.runtime.tls.replacement_checks import handshake_error, trusting_anybody
 from tests.support.kube.containers import project
 from tests.support.security.tls_meeting import listener
 

@@ -13,7 +13,7 @@ from barnabas.kube.api.transport import Response
 from barnabas.kube.cluster.pools import PoolReconciler
 from barnabas.kube.cluster.reconciler import KafkaReconciler
 from barnabas.kube.cluster.spec import KAFKA, NODE_POOL
-from barnabas.server.settings.properties import parse_properties
+from barnabas.runtime.settings.properties import parse_properties
 from tests.support.kube.memory import MemoryApi
 from tests.support.kube.operating import operating
 

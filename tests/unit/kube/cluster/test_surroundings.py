@@ -14,8 +14,8 @@ from barnabas.kube.cluster import access, actions, reconciler, safety
 from barnabas.kube.cluster.core import decide
 from barnabas.kube.cluster.spec import KAFKA
 from barnabas.kube.cluster.steps import Action, Step
-from barnabas.server.settings.endpoints import http_address, listeners
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.settings.endpoints import http_address, listeners
+from barnabas.runtime.settings.settings import Settings
 from tests.unit.kube.cluster.test_core import cluster, with_pod
 from tests.unit.kube.cluster.test_reconciler import CLUSTER, OUTSIDE, POOL, shop_with
 

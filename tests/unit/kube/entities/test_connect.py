@@ -11,7 +11,7 @@ from barnabas.kube.connect.steps import Running, config_of, next_step
 from barnabas.kube.connect.workers import ConnectClusters
 from barnabas.kube.entities.settings import properties_text
 from barnabas.kube.runtime.kinds import Refused
-from barnabas.server.settings.properties import parse_properties
+from barnabas.runtime.settings.properties import parse_properties
 from tests.support.kube.entities import HOME, resource, secret, verdict
 from tests.support.kube.memory import MemoryApi
 from tests.support.kube.operating import operating

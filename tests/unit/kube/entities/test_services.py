@@ -14,7 +14,7 @@ from barnabas.kube.runtime.reconciler import Reconciler
 from barnabas.kube.services import keeper
 from barnabas.kube.users.spec import USER
 from barnabas.registry import settings as registry
-from barnabas.server.service.sources import as_written
+from barnabas.service.sources import as_written
 from barnabas.sql import properties as sql
 from tests.support.kube.entities import HOME, LISTENER, authority, secret, shop
 from tests.support.kube.memory import MemoryApi

@@ -20,11 +20,11 @@ from barnabas.protocol.messages.create_acls import CreateAclsRequest, CreateAcls
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from barnabas.protocol.messages.produce import ProduceRequest
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.principal import Principal
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.audit.lines import act, line, refusal
 from barnabas.server.audit.log import AuditLog, Outlet
-from barnabas.server.authentication.principal import Principal
-from barnabas.server.environment import Environment
-from barnabas.server.settings.settings import Settings
 from tests.support.logs import capture_logs
 
 

@@ -20,13 +20,13 @@ from barnabas.metadata.users import token_hmac
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages import request_class, response_class
 from barnabas.protocol.types import uuid_text
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.principal import Principal
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.audit.lines import ACTS, SOMETIMES_ACTS, act, line, names_for, parts_of
 from barnabas.server.audit.log import AuditLog, Outlet
-from barnabas.server.authentication.principal import Principal
-from barnabas.server.environment import Environment
 from barnabas.server.requests.apis import APIS
 from barnabas.server.rights import Rights, Subject
-from barnabas.server.settings.settings import Settings
 
 READS = re.compile(r"DESCRIBE_|LIST_|GET_|FETCH|FIND_|METADATA|OFFSET_FETCH|OFFSET_FOR_|SYNC_MIRROR_LINK|.*_DESCRIBE$")
 OF_CLIENTS = re.compile(

@@ -13,10 +13,10 @@ from barnabas.client.authentication.sasl import Credentials
 from barnabas.metadata.records import UserScramCredentialRecord
 from barnabas.metadata.users import credential_of, salted
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError
+from barnabas.runtime.principal import Principal
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.authentication.login import Logins
-from barnabas.server.authentication.principal import Principal
 from barnabas.server.authentication.sasl import SCRAM, LoginRefused, ScramExchange, TokenLogin
-from barnabas.server.settings.settings import Settings, SettingsError
 
 JAAS = 'org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="a b" user_bob="";'
 SETTINGS = {"sasl.enabled.mechanisms": "PLAIN", "listener.name.outer.plain.sasl.jaas.config": JAAS}

@@ -12,11 +12,11 @@ from trio.testing import MockClock
 
 from barnabas.client.authentication.sasl import Credentials, SaslError
 from barnabas.client.authentication.token_endpoint import ALLOWED
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.authentication.jwks import TokenKeys
 from barnabas.server.authentication.login import Logins
 from barnabas.server.authentication.oauthbearer import BadToken, BearerExchange, KeysAreOld, TokenRules, unsigned_claims
 from barnabas.server.authentication.sasl import LoginRefused
-from barnabas.server.settings.settings import Settings, SettingsError
 from tests.support.security.token_issuer import AUDIENCE, ISSUER, Issuer
 
 GOOD = {"sub": "alice", "exp": 1100, "iat": 900, "iss": "i", "aud": ["x", "kafka"], "scope": "read write", "name": "Al"}

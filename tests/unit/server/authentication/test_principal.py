@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from barnabas.protocol.errors import RemoteProtocolError
-from barnabas.server.authentication.principal import ANONYMOUS, Principal
+from barnabas.runtime.principal import ANONYMOUS, Principal
 
 
 def test_a_principal_is_its_type_and_name() -> None:

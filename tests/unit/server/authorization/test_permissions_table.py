@@ -27,7 +27,7 @@ from barnabas.protocol.messages import request_class, response_class
 from barnabas.protocol.messages.delete_topics import DeleteTopicsRequest
 from barnabas.protocol.messages.metadata import MetadataRequest
 from barnabas.protocol.schema import snake_case
-from barnabas.server.authentication.principal import Principal
+from barnabas.runtime.principal import Principal
 from barnabas.server.authorization.coverage import resource_fields, unchecked
 from barnabas.server.authorization.guard import PermissionGuard
 from barnabas.server.authorization.needs import Each

@@ -25,6 +25,7 @@ from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.messages import VoteRequest as RaftVote
 from barnabas.raft.ready import Message
 from barnabas.raft.voters import ReplicaKey, VoterEndpoint
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.authorization.guard import PermissionGuard
 from barnabas.server.authorization.refused_nodes import RefusedNodes
 from barnabas.server.authorization.setup import super_users
@@ -32,7 +33,6 @@ from barnabas.server.listeners.node_connections import ChangeableLink, connect_n
 from barnabas.server.quorum.peers import Peers
 from barnabas.server.requests.login_handlers import handle_authenticate, handle_handshake
 from barnabas.server.rights import Rights
-from barnabas.server.settings.settings import Settings, SettingsError
 from tests.support.nodes.server_harness import ServerHarness
 
 Events = list[MutableMapping[str, Any]]

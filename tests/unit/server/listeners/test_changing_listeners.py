@@ -10,8 +10,8 @@ from trio.testing import wait_all_tasks_blocked
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.api_versions import ApiVersionsRequest
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.requests.dispatch import Request
-from barnabas.server.settings.settings import Settings, SettingsError
 from tests.support.nodes.server_harness import RawClient, ServerHarness
 
 FIRST, SECOND, MOVED = "PLAINTEXT://127.0.0.1:9092", "OTHER://127.0.0.1:9093", "PLAINTEXT://127.0.0.1:9094"

@@ -16,9 +16,9 @@ from barnabas.net.transport import Listener, TcpNetwork, Transport
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.api_versions import ApiVersionsRequest
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.listeners.listener import CannotListen, Server
 from barnabas.server.requests.dispatch import ApiTable, Request
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.timers import Timers
 from tests.support.nodes.server_harness import RawClient, ServerHarness
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.settings.roles import parts_of
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.node_checks import check_listeners
 
 

@@ -23,7 +23,7 @@ from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResp
 from barnabas.protocol.messages.metadata import MetadataRequest
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.messages.sasl_handshake import SaslHandshakeRequest
-from barnabas.server.authentication.principal import Principal
+from barnabas.runtime.principal import Principal
 from barnabas.server.requests.connection import Connection
 from barnabas.server.requests.dispatch import Handler, Request
 from barnabas.server.requests.login_handlers import handle_handshake

@@ -10,9 +10,9 @@ import pytest
 from barnabas.broker.log_directories import LogDirectories
 from barnabas.raft.config import Identity
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
-from barnabas.server.failure import NodeFailure
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.quorum.metadata_directory import metadata_home
-from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.format import format_directory
 from barnabas.server.startup.voter_checks import difference, refuse_to_wait_for_ever
 from barnabas.storage.disk.real_disk import RealDisk

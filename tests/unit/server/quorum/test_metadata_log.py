@@ -14,7 +14,7 @@ from barnabas.raft.election_state import ElectionState
 from barnabas.raft.log_view import Batch, EpochOffset
 from barnabas.raft.ready import LeaderChange, Payload
 from barnabas.raft.voters import ReplicaKey, Voter, VoterEndpoint, VoterSet
-from barnabas.server.failure import NodeFailure
+from barnabas.runtime.failure import NodeFailure
 from barnabas.server.quorum.metadata_log import (
     MAX_BATCH_BYTES,
     METADATA_FOLDER,

@@ -16,7 +16,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.builder import build_batch
 from barnabas.raft.election_state import ElectionState
 from barnabas.raft.roles.observer import Observer
-from barnabas.server.failure import NodeFailure
+from barnabas.runtime.failure import NodeFailure
 from barnabas.server.quorum.committed_batch import CommittedBatch
 from barnabas.server.quorum.driver import NotLeader
 from barnabas.server.quorum.metadata_log import (

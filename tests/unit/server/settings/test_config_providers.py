@@ -8,8 +8,8 @@ import pytest
 
 from barnabas.cli.connection.access import Asked, resolve
 from barnabas.cli.failures import UsageError
-from barnabas.server.settings.config_providers import ConfigProviders
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.config_providers import ConfigProviders
+from barnabas.runtime.settings.settings import Settings, SettingsError
 
 KINDS = {"file": "FileConfigProvider", "dir": "DirectoryConfigProvider", "env": "EnvVarConfigProvider"}
 PROVIDERS = {

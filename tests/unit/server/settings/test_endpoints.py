@@ -5,15 +5,15 @@ from __future__ import annotations
 import pytest
 
 from barnabas.net.addresses import parse_host_port
-from barnabas.server.quorum.config import bootstrap_servers
-from barnabas.server.settings.endpoints import (
+from barnabas.runtime.settings.endpoints import (
     ListenerAddress,
     advertised_listeners,
     controller_listener_names,
     inter_broker_listener,
     listeners,
 )
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.settings import Settings, SettingsError
+from barnabas.server.quorum.config import bootstrap_servers
 
 
 def test_default() -> None:

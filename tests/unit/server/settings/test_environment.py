@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import trio
 
-from barnabas.server.environment import in_thread
+from barnabas.runtime.environment import in_thread
 
 
 class Threads:

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.server.settings.definitions import node_definitions
+from barnabas.runtime.settings.definitions import node_definitions
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.settings.log_dirs import log_directories, own_log_directories
-from barnabas.server.settings.settings import Settings, SettingsError
 
 
 def refused(**given: str) -> str:

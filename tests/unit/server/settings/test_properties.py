@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.server.settings.properties import parse_properties
+from barnabas.runtime.settings.properties import parse_properties
 
 
 def read(text: str) -> dict[str, str]:

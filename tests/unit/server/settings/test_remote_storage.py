@@ -3,9 +3,9 @@
 import pytest
 
 from barnabas.broker.dynamic_config import is_secret, parse_log_config
-from barnabas.server.settings.definitions import node_definitions
+from barnabas.runtime.settings.definitions import node_definitions
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.settings.remote_storage import ENABLE, PREFIX, URL, bucket_location
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.node_checks import check_node, notes
 from barnabas.storage.bucket import location
 from barnabas.storage.config import LogConfig

@@ -10,14 +10,14 @@ from rich.pretty import pretty_repr
 from barnabas.cli.connection.property_names import check_names
 from barnabas.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
 from barnabas.registry.settings import read_settings
+from barnabas.runtime.http.node_pages import node_pages
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.process import passwords_in_arguments
+from barnabas.runtime.settings.properties import read_properties
+from barnabas.runtime.settings.provided_values import note_provided
+from barnabas.runtime.settings.settings import Given, Settings, SettingsError
 from barnabas.server.audit.lines import login_refusal
 from barnabas.server.authentication.sasl import LoginRefused
-from barnabas.server.http.node_pages import node_pages
-from barnabas.server.monitoring.metrics import Metrics
-from barnabas.server.process import passwords_in_arguments
-from barnabas.server.settings.properties import read_properties
-from barnabas.server.settings.provided_values import note_provided
-from barnabas.server.settings.settings import Given, Settings, SettingsError
 
 
 def test_a_key_whose_lines_lack_their_backslashes_is_not_quoted(tmp_path):

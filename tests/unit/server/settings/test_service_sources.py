@@ -3,8 +3,8 @@
 import pytest
 
 from barnabas.registry.settings import VOCABULARY, read_settings
-from barnabas.server.service.sources import Sources, refuse_two_spellings
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.settings import Settings, SettingsError
+from barnabas.service.sources import Sources, refuse_two_spellings
 
 
 def test_variables_override_the_file_and_overrides_both_in_either_spelling(tmp_path):

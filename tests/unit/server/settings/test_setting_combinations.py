@@ -6,9 +6,9 @@ from __future__ import annotations
 
 import pytest
 
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.authorization.setup import STANDARD
 from barnabas.server.settings.roles import Role, parts_of
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.node_checks import check_node, notes
 from tests.support.kafka.example_settings import EXAMPLES
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.testing.container_settings import container_settings
 
 
@@ -79,7 +79,7 @@ def test_they_count_only_where_asked_for() -> None:
 
 
 def test_the_stores_and_passwords_of_kafkas_image_are_files_in_its_secrets(tmp_path, monkeypatch):
-    monkeypatch.setattr("barnabas.server.settings.variables.SECRETS", str(tmp_path))
+    monkeypatch.setattr("barnabas.runtime.settings.variables.SECRETS", str(tmp_path))
     (tmp_path / "creds").write_text("abcdefgh\n")
     found = settings(
         KAFKA_SSL_KEYSTORE_FILENAME="k.jks",

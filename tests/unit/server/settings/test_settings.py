@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from barnabas.protocol.errors import LocalProtocolError
-from barnabas.server.settings.definitions import node_definitions
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.settings.definitions import node_definitions
+from barnabas.runtime.settings.settings import Settings, SettingsError
 
 
 def mistakes(tmp_path: Path, text: str, **other: object) -> list[str]:

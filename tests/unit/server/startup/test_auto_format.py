@@ -9,9 +9,9 @@ import trio
 
 from barnabas.net.memory import MemoryNetwork
 from barnabas.raft.checkpoint import decode_checkpoint
-from barnabas.server.environment import Environment
-from barnabas.server.failure import NodeFailure
-from barnabas.server.settings.settings import Settings, SettingsError
+from barnabas.runtime.environment import Environment
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.startup.auto_format import format_at_first_start
 from barnabas.server.startup.format import format_directory
 from barnabas.storage.disk.checkpoint import MetaProperties

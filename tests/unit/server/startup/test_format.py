@@ -10,9 +10,9 @@ import pytest
 
 from barnabas.protocol.types import uuid_text
 from barnabas.raft.checkpoint import decode_checkpoint
-from barnabas.server.failure import NodeFailure
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.settings.log_dirs import log_directories
-from barnabas.server.settings.settings import Settings
 from barnabas.server.startup.format import Formatted, format_directory, parse_initial_controllers
 from barnabas.storage.disk.checkpoint import META_PROPERTIES, MetaProperties
 from barnabas.storage.disk.disk import Buffer

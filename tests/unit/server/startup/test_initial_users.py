@@ -11,11 +11,11 @@ import pytest
 from barnabas.client.authentication.sasl import Credentials
 from barnabas.metadata.records import decode_record
 from barnabas.metadata.users import UsersImage
-from barnabas.server.authentication.principal import Principal
+from barnabas.runtime.principal import Principal
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.authentication.sasl import ScramExchange
 from barnabas.server.quorum.config import metadata_log_config
 from barnabas.server.quorum.metadata_log import MetadataLog
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.format import format_directory
 from barnabas.server.startup.initial_users import (
     OLD,

@@ -15,8 +15,8 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.describe_cluster import DescribeClusterResponse
 from barnabas.raft.checkpoint import FIRST
 from barnabas.raft.log_view import EpochOffset
-from barnabas.server.failure import NodeFailure
-from barnabas.server.settings.settings import Settings
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.settings.settings import Settings
 from barnabas.server.startup.running_quorum import refuse_to_revive_a_voter
 from tests.support.raft.quorum_harness import Cell, Member
 

@@ -11,12 +11,12 @@ from barnabas.client.authentication.tokens import Renewal
 from barnabas.controller.settings import controller_config
 from barnabas.metadata.configs import ConfigsDelta, ConfigsImage
 from barnabas.metadata.records import ConfigRecord, ResourceType
+from barnabas.runtime.settings.definitions import node_definitions
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.authentication.login import Logins
 from barnabas.server.authorization.setup import STANDARD, authorizer
 from barnabas.server.listeners.node_connections import network_to
-from barnabas.server.settings.definitions import node_definitions
 from barnabas.server.settings.roles import parts_of
-from barnabas.server.settings.settings import Settings, SettingsError
 from barnabas.server.startup.node_checks import check_node
 from tests.support.skips import DOES_NOT_APPLY
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.server.settings.settings import SettingsError
+from barnabas.runtime.settings.settings import SettingsError
 from barnabas.sql.properties import read_settings
 
 SASL = {

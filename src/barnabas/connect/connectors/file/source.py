@@ -14,7 +14,7 @@ from barnabas.connect.connectors.file.tables import Table
 from barnabas.connect.connectors.file.tail import StandardInput, Tail
 from barnabas.connect.connectors.file.text import Text
 from barnabas.connect.data import DataError, SourceRecord
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 _log: Final = get_logger("barnabas.connect")
 _HEAD: Final = 1024 * 1024

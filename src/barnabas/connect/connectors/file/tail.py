@@ -19,7 +19,7 @@ from typing import Final
 from zlib import crc32
 
 from barnabas.connect.api import ConnectError, FatalError
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 _log: Final = get_logger("barnabas.connect")
 _MARK: Final = 1024

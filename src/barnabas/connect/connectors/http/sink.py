@@ -17,7 +17,7 @@ from barnabas.connect.connectors.http.endpoint import Endpoint
 from barnabas.connect.connectors.http.sink_settings import PLACEHOLDER, HttpSinkSettings
 from barnabas.connect.data import DataError, SinkRecord
 from barnabas.connect.data.text import plain_text
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 _log: Final = get_logger("barnabas.connect")
 _JSON: Final = msgspec.json.Encoder(decimal_format="number")

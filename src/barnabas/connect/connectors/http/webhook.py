@@ -15,11 +15,11 @@ from barnabas.connect.api import Offsets, SettingError, Settings, Source, settin
 from barnabas.connect.data import Header, Schema, SourceRecord
 from barnabas.net.addresses import host_port_text, is_loopback, parse_host_port
 from barnabas.net.transport import TcpNetwork
-from barnabas.server.http.server import Answer, HttpError, HttpLimits, HttpRequest, HttpServer, text_answer
-from barnabas.server.logging import get_logger
-from barnabas.server.settings.settings import Given
-from barnabas.server.settings.settings import Settings as NodeSettings
-from barnabas.server.tls import TlsListener
+from barnabas.runtime.http.server import Answer, HttpError, HttpLimits, HttpRequest, HttpServer, text_answer
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.settings.settings import Given
+from barnabas.runtime.settings.settings import Settings as NodeSettings
+from barnabas.runtime.tls import TlsListener
 
 _log: Final = get_logger("barnabas.connect")
 _TEXT: Final = Schema("string", optional=True)

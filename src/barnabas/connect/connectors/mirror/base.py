@@ -17,7 +17,7 @@ from barnabas.connect.clients.settings import ClientSettings
 from barnabas.connect.clients.topics import create_if_missing
 from barnabas.connect.connectors.mirror.settings import FlowSettings, Side
 from barnabas.protocol.types import ZERO_UUID
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 F = TypeVar("F", bound=FlowSettings)
 T = TypeVar("T")

@@ -10,7 +10,7 @@ from barnabas.connect.api import ConnectError
 from barnabas.connect.connectors.postgres.catalog import Catalog, Listed
 from barnabas.connect.connectors.postgres.connection import Connection, listed
 from barnabas.connect.connectors.postgres.settings import PostgresSettings, matches
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 _PUBLICATION: Final = "SELECT puballtables FROM pg_publication WHERE pubname = %s"
 _MEMBERS: Final = "SELECT prrelid FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE pubname = %s"

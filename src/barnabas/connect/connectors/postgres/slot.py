@@ -13,7 +13,7 @@ from barnabas.connect.connectors.postgres.connection import Connection
 from barnabas.connect.connectors.postgres.pgoutput import lsn_text, parse_lsn
 from barnabas.connect.connectors.postgres.position import Position
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 _SLOT: Final = """
     SELECT database = current_database() AND plugin = 'pgoutput', confirmed_flush_lsn::text,

@@ -32,7 +32,7 @@ from barnabas.connect.connectors.postgres.settings import matches
 from barnabas.connect.connectors.postgres.slot import Exported
 from barnabas.connect.connectors.postgres.types.literals import copied_row
 from barnabas.connect.data import SourceRecord
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 _MOMENT: Final = """
     SELECT (extract(epoch FROM now()) * 1e6)::int8, txid_snapshot_xmax(txid_current_snapshot()),

@@ -31,7 +31,7 @@ from barnabas.connect.connectors.postgres.slot import (
 from barnabas.connect.connectors.postgres.snapshot import Snapshot
 from barnabas.connect.connectors.postgres.stream import Stream, Unpublished
 from barnabas.connect.data import SourceRecord
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 Batches: TypeAlias = Generator[tuple[list[SourceRecord], Position], None, None]
 """The records of each poll, and the position after them."""

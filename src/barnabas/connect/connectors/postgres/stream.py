@@ -28,7 +28,7 @@ from barnabas.connect.connectors.postgres.pgoutput import (
 from barnabas.connect.connectors.postgres.position import Position
 from barnabas.connect.connectors.postgres.snapshot import Snapshot
 from barnabas.connect.data import SourceRecord
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 _LONGEST_POLL: Final = 1.0
 _HAS_NOTES: Final = 140000

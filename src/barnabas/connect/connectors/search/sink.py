@@ -23,7 +23,7 @@ from barnabas.connect.api import ConnectError, RetriableError, SettingError, Sin
 from barnabas.connect.connectors.search.documents import bulk_lines, index_of, mapping_of
 from barnabas.connect.connectors.search.settings import TLS_PREFIX, SearchSettings
 from barnabas.connect.data import DataError, SinkRecord
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.connect.search")
 

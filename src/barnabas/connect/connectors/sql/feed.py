@@ -29,7 +29,7 @@ from barnabas.connect.connectors.sql.rows import (
 from barnabas.connect.connectors.sql.source_settings import SourceSettings
 from barnabas.connect.data import DataError, Schema, SourceRecord
 from barnabas.connect.data.logical import timestamp_from_millis, timestamp_to_millis
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.connect.sql")
 

@@ -22,7 +22,7 @@ from barnabas.registry.rest.apicurio.artifacts import (
     shown_references,
 )
 from barnabas.registry.rest.routes import APICURIO, find_route
-from barnabas.server.http.server import Answer, HttpRequest
+from barnabas.runtime.http.server import Answer, HttpRequest
 
 Json = Any
 ROOT: Final = ["apis", "registry"]

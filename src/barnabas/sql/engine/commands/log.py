@@ -11,7 +11,7 @@ import trio
 from barnabas.client.cluster import Cluster
 from barnabas.connect.herder.changes import Changes
 from barnabas.connect.herder.logs import CompactedTopic, Log, MemoryLog, TopicLog
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 from barnabas.sql.engine.commands.records import SECRET_KEY, Command, decode, encode
 from barnabas.sql.engine.commands.state import State
 from barnabas.sql.engine.refusals import unavailable

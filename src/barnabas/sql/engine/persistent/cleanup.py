@@ -17,8 +17,8 @@ import trio
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.protocol.errors import ErrorCode
-from barnabas.server.environment import in_thread
-from barnabas.server.logging import get_logger
+from barnabas.runtime.environment import in_thread
+from barnabas.runtime.logging import get_logger
 from barnabas.streams.runtime.waiting import is_passing
 
 log = get_logger("barnabas.sql")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from barnabas.server.environment import in_thread
+from barnabas.runtime.environment import in_thread
 from barnabas.sql.engine.context import Request
 from barnabas.sql.engine.refusals import Refused
 from barnabas.sql.engine.results import Entity, entity

@@ -15,7 +15,7 @@ import msgspec
 from msgspec.structs import replace
 
 from barnabas.client.partitioner import partition_for_key
-from barnabas.server.environment import in_thread
+from barnabas.runtime.environment import in_thread
 from barnabas.sql.catalog import Catalog
 from barnabas.sql.catalog.plans import Filter, Select, Step
 from barnabas.sql.engine.commands.state import Persistent

@@ -18,7 +18,7 @@ from typing import Any, Final, TypeVar
 import trio
 from msgspec.structs import replace
 
-from barnabas.server.environment import in_thread
+from barnabas.runtime.environment import in_thread
 from barnabas.sql.engine.persistent.supervisor import Supervisor
 from barnabas.streams.assignment.plan import TaskId
 from barnabas.streams.errors import QueryError, StateUnavailable

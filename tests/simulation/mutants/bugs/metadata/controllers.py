@@ -19,9 +19,9 @@ from barnabas.metadata.records import UserScramCredentialRecord
 from barnabas.metadata.topics import PartitionImage
 from barnabas.metadata.users import UsersImage
 from barnabas.protocol.types import ZERO_UUID
+from barnabas.runtime.settings import definitions
 from barnabas.server.quotas.limits import ClientQuotas
 from barnabas.server.quotas.token_bucket import TokenBucket
-from barnabas.server.settings import definitions
 from tests.simulation.invariants import liveness
 from tests.simulation.mutants.mutant import STOPS, Mutant, Patch, nothing, wrapped
 

@@ -9,7 +9,7 @@ from typing import Final
 
 import trio
 
-from barnabas.server.failure import NodeFailure
+from barnabas.runtime.failure import NodeFailure
 from tests.simulation.scripted.disks.changes.stage import Stage, perform
 from tests.simulation.world.cluster import Node, Violation
 

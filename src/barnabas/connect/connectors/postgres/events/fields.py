@@ -21,7 +21,7 @@ from barnabas.connect.connectors.postgres.types.codec import Codec, ColumnType, 
 from barnabas.connect.connectors.postgres.types.mapping import codec_for
 from barnabas.connect.connectors.postgres.types.stand_ins import default_value, unavailable_value
 from barnabas.connect.data import Schema
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 _log: Final = get_logger("barnabas.connect.postgres")
 

@@ -14,7 +14,7 @@ from barnabas.connect.connectors.postgres.pgoutput import Toast
 from barnabas.connect.connectors.postgres.settings import PostgresSettings, matches
 from barnabas.connect.connectors.postgres.types.mapping import codec_for
 from barnabas.connect.data import Schema
-from barnabas.server.logging import get_logger
+from barnabas.runtime.logging import get_logger
 
 Texts: TypeAlias = Sequence[str | Toast | None]
 Values: TypeAlias = dict[str, Any]

@@ -1,0 +1,232 @@
+"""How a node writes its log: events with values, one line each, as JSON or for people, to standard error or a file.
+
+A module gets its logger from `get_logger`, and spells out the name. Operators use these names in `barnabas config alter
+logger`, so a name stays when its module moves. A node in its own process calls `set_up`. A node inside another program
+leaves the program's structlog alone, and calls `set_up_embedded`. Nothing is logged on hot paths.
+
+structlog formats the log for people, and takes the events of a program that has set it up. It is imported only then,
+because it imports rich: together they cost 0.1 s and 6 MB in each process.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import sys
+import traceback
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from datetime import UTC, datetime
+from typing import Any, Final, TextIO
+
+from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.log_levels import LogLevels
+from barnabas.runtime.settings.provided_values import has_provided, hidden_within
+from barnabas.runtime.settings.settings import Settings
+
+_LEVELS: Final = {"debug": 10, "info": 20, "warning": 30, "error": 40, "critical": 50}
+_NAMES: Final = {"debug": "DEBUG", "info": "INFO", "warning": "WARN", "error": "ERROR"}
+"""Kafka's names for the values of `barnabas.log.level`."""
+_PROGRAMS_LOGGER: Final = logging.getLogger("barnabas")
+_embedded = False
+_json_lines: _JsonLines | None = None
+levels: Final = LogLevels()
+"""The levels for a node that runs in its own process."""
+
+
+class Logger:
+    """Logs events: a text that does not vary, and values by name."""
+
+    __slots__ = ("_name",)
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def debug(self, event: str, **values: Any) -> None:
+        self._log("debug", event, values)
+
+    def info(self, event: str, **values: Any) -> None:
+        self._log("info", event, values)
+
+    def warning(self, event: str, **values: Any) -> None:
+        self._log("warning", event, values)
+
+    def error(self, event: str, **values: Any) -> None:
+        self._log("error", event, values)
+
+    def critical(self, event: str, **values: Any) -> None:
+        self._log("critical", event, values)
+
+    def exception(self, event: str, **values: Any) -> None:
+        """An error, with the traceback of the exception that is being handled."""
+        self._log("error", event, {"exc_info": True, **values})
+
+    def _log(self, level: str, event: str, values: dict[str, Any]) -> None:
+        number = _LEVELS[level]
+        if not (_is_seen(number) if _embedded else levels.allows(self._name, number)):
+            return
+        if has_provided():
+            values = _without_provided(values)
+        if _embedded and not _has_set_up_structlog():
+            exception = values.pop("exc_info", False)
+            text = " ".join(f"{name}={value!r}" for name, value in {"event": event, **values}.items())
+            _PROGRAMS_LOGGER.log(number, "%s", text, exc_info=exception)
+        elif _json_lines is not None and not _has_set_up_structlog():
+            _json_lines.write(level, event, values)
+        else:
+            import structlog  # noqa: PLC0415 - 0.1 s and 6 MB
+
+            getattr(structlog.get_logger(self._name), level)(event, **values)
+
+
+def _without_provided(values: dict[str, Any]) -> dict[str, Any]:
+    """An event's values, and its traceback as text, without anything that a config provider gave."""
+    return {name: hidden_within(value) for name, value in _with_traceback(values).items()}
+
+
+def _with_traceback(values: dict[str, Any]) -> dict[str, Any]:
+    """Replace `exc_info` by `exception`, the text of the traceback."""
+    if error := values.pop("exc_info", None):
+        error = error if isinstance(error, BaseException) else sys.exception()
+        values["exception"] = "".join(traceback.format_exception(error)).rstrip()
+    return values
+
+
+def get_logger(name: str) -> Logger:
+    """A module's logger."""
+    levels.names.add(name)
+    return Logger(name)
+
+
+def can_change_levels() -> bool:
+    """Whether the log is the node's own. The log of an embedded node belongs to the program around it."""
+    return not _embedded
+
+
+class LineWriter:
+    """Writes each event as one line at once.
+
+    A log that cannot be written must not stop the node: lines are then dropped.
+    """
+
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+        self.dropped = 0
+        """The number of lines that could not be written."""
+
+    def msg(self, line: str) -> None:
+        try:
+            self._stream.write(line + "\n")
+            self._stream.flush()
+        except (OSError, ValueError):  # ValueError: it was closed
+            self.dropped += 1
+
+    def close(self) -> None:
+        """Close the file, if this writer opened it. Later events are dropped."""
+        if self._stream is not sys.stderr:
+            self._stream.close()
+
+    log = debug = info = warning = warn = error = critical = exception = fatal = msg
+
+
+class _JsonLines:
+    """Writes each event as a JSON object, with its level, its time and the values in `bound`."""
+
+    def __init__(self, writer: LineWriter, bound: Mapping[str, object]) -> None:
+        self._writer: Final = writer
+        self._bound: Final = bound
+
+    def write(self, level: str, event: str, values: dict[str, Any]) -> None:
+        line = {**values, "event": event}
+        line |= {name: value for name, value in self._bound.items() if name not in line}
+        line |= {"level": level, "time": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%S.%fZ}"}
+        self._writer.msg(json.dumps(_with_traceback(line), default=repr))
+
+
+def set_up(settings: Settings, **bound: object) -> LineWriter:
+    """Send all events to the output in the settings. Each event carries `bound` (node=1, role="broker"). For a node's
+    own process.
+
+    NodeFailure if the log cannot be opened. Returns the writer, which the process closes at exit.
+    """
+    global _embedded, _json_lines
+    _embedded = False
+    levels.start(_NAMES[settings.str("barnabas.log.level")])
+    path = settings.optional_str("barnabas.log.file")
+    stream = sys.stderr if path is None else _open(path)
+    writer = LineWriter(stream)
+    if settings.str("barnabas.log.format") == "json":
+        if _has_set_up_structlog():  # its output would take the events
+            sys.modules["structlog"].reset_defaults()
+        _json_lines = _JsonLines(writer, bound)
+    else:
+        _set_up_console(writer, bound, colors=stream.isatty())
+    return writer
+
+
+def _set_up_console(writer: LineWriter, bound: Mapping[str, object], *, colors: bool) -> None:
+    import structlog  # noqa: PLC0415 - 0.1 s and 6 MB
+
+    plain = structlog.dev.plain_traceback
+    structlog.configure(
+        processors=[
+            structlog.contextvars.merge_contextvars,
+            structlog.processors.add_log_level,
+            structlog.processors.TimeStamper(fmt="iso", utc=True, key="time"),
+            structlog.dev.ConsoleRenderer(colors=colors, exception_formatter=plain, pad_event_to=0),
+        ],
+        wrapper_class=structlog.make_filtering_bound_logger(logging.DEBUG),  # `levels` has already filtered
+        logger_factory=lambda *_: writer,
+        cache_logger_on_first_use=False,
+    )
+    structlog.contextvars.bind_contextvars(**bound)
+
+
+class _LibraryEvents(logging.Handler):
+    def emit(self, record: logging.LogRecord) -> None:
+        if _embedded:  # the event would come back here
+            return
+        level = next((name for name, number in _LEVELS.items() if record.levelno <= number), "critical")
+        try:
+            values: dict[str, Any] = {"logger": record.name, "message": record.getMessage()}
+        except (TypeError, ValueError):
+            self.handleError(record)
+            return
+        if record.exc_info:
+            values["exc_info"] = record.exc_info[1]
+        getattr(Logger(record.name), level)("a library reports", **values)
+
+
+@contextmanager
+def with_libraries() -> Iterator[None]:
+    """In the block, the warnings of the client and of other users of `logging` are events of the node's log."""
+    handler = _LibraryEvents()
+    logging.getLogger().addHandler(handler)
+    try:
+        yield
+    finally:
+        logging.getLogger().removeHandler(handler)
+
+
+def set_up_embedded() -> None:
+    """Send all events to the standard library's logger `barnabas`, unless the program has set up structlog itself."""
+    global _embedded
+    _embedded = True
+
+
+def _is_seen(level: int) -> bool:
+    """Whether an embedded node's events are visible, through the program's structlog or its logging."""
+    return _has_set_up_structlog() or _PROGRAMS_LOGGER.isEnabledFor(level)
+
+
+def _has_set_up_structlog() -> bool:
+    """Whether structlog is configured: by `set_up`, or by the program that embeds the node."""
+    structlog = sys.modules.get("structlog")
+    return structlog is not None and structlog.is_configured()
+
+
+def _open(path: str) -> TextIO:
+    try:
+        return open(path, "a", encoding="utf-8", errors="backslashreplace")
+    except OSError as error:
+        raise NodeFailure(f"cannot write the log to {path}: {error.strerror}") from None

@@ -1,0 +1,243 @@
+"""Counters and gauges of a process, and their output for Prometheus.
+
+Hot paths only add to plain integers (`ApiStatistics`, `ServerStatistics`, and a broker's own). When `/metrics` is
+requested, the functions given to `Metrics` make the text. Nothing is registered globally, so one process can have
+several nodes.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from importlib import import_module
+from itertools import accumulate
+from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
+
+import trio
+
+from barnabas.runtime.environment import in_thread
+
+if TYPE_CHECKING:
+    from prometheus_client.metrics_core import Metric
+
+LATENCY_BOUNDS: Final = (
+    0.0001,
+    0.00025,
+    0.0005,
+    0.001,
+    0.0025,
+    0.005,
+    0.01,
+    0.025,
+    0.05,
+    0.1,
+    0.25,
+    0.5,
+    1.0,
+    2.5,
+    10.0,
+)
+"""Upper bounds of latency buckets, in seconds."""
+_USUAL_LENGTH: Final = 100
+
+T = TypeVar("T")
+
+
+class Histogram:
+    """Counts of durations in the buckets of `LATENCY_BOUNDS`. `observe` costs a fraction of a microsecond."""
+
+    __slots__ = ("buckets", "total")
+
+    def __init__(self) -> None:
+        self.buckets: Final = [0] * (len(LATENCY_BOUNDS) + 1)
+        self.total = 0.0
+
+    def observe(self, seconds: float) -> None:
+        self.buckets[bisect_left(LATENCY_BOUNDS, seconds)] += 1
+        self.total += seconds
+
+    @property
+    def count(self) -> int:
+        return sum(self.buckets)
+
+
+class ApiStatistics:
+    """The counts of one API: answered requests by latency in seconds. Latency runs from the frame's arrival until the
+    reply is passed on.
+    """
+
+    __slots__ = ("bytes_in", "bytes_out", "latency")
+
+    def __init__(self) -> None:
+        self.latency: Final = Histogram()
+        self.bytes_in = 0
+        self.bytes_out = 0
+
+
+class ServerStatistics:
+    """Counts of a process's connections."""
+
+    __slots__ = (
+        "accept_failures",
+        "accepted",
+        "closed_for_cause",
+        "handler_failures",
+        "open",
+        "out_of_memory",
+        "refused",
+    )
+
+    def __init__(self) -> None:
+        self.accepted = 0
+        self.open = 0
+        self.refused = 0
+        """Connections closed at once because of max.connections.per.ip or a failed TLS handshake."""
+        self.accept_failures = 0
+        """Connections that could not be accepted, usually because the process has too many files open."""
+        self.closed_for_cause = 0
+        """Connections closed because of what the client sent or did."""
+        self.handler_failures = 0
+        """Exceptions that escaped from a handler. Each is a bug."""
+        self.out_of_memory = 0
+        """Connections closed because there was no memory for a request or its response."""
+
+
+Reading: TypeAlias = float | Mapping[tuple[str, ...], float]
+"""A metric's value, or its values by label values."""
+
+
+class Metrics:
+    """The page `/metrics`.
+
+    The values are read when the page is requested. Otherwise a metric costs nothing.
+    """
+
+    def __init__(self) -> None:
+        self._sources: list[Callable[[], Iterable[Metric | None]]] = []
+
+    def gauge(self, name: str, text: str, read: Callable[[], Reading], labels: Sequence[str] = ()) -> None:
+        """A value that goes up and down. With labels, `read` returns the values by tuples of label values."""
+        self._sources.append(lambda: [_family("gauge", name, text, read(), labels)])
+
+    def counter(self, name: str, text: str, read: Callable[[], Reading], labels: Sequence[str] = ()) -> None:
+        """A value that only goes up; `_total` is appended to its name."""
+        self._sources.append(lambda: [_family("counter", name, text, read(), labels)])
+
+    def histogram(
+        self, name: str, text: str, read: Callable[[], Mapping[tuple[str, ...], Histogram]], labels: Sequence[str] = ()
+    ) -> None:
+        """Durations in seconds, by tuples of label values; {(): histogram} without labels."""
+        self._sources.append(lambda: [_histogram_family(name, text, read(), labels)])
+
+    def add(self, read: Callable[[], Iterable[Metric | None]]) -> None:
+        """Metrics that are known only when the page is requested (`family_of`).
+
+        `read` may be a generator. Other tasks then run after each metric, and after each None.
+        """
+        self._sources.append(read)
+
+    def include(self, other: Metrics, **labels: str) -> None:
+        """Also show the metrics of another part of the process, with these labels."""
+        self._sources.append(lambda: (family and _labelled(family, labels) for family in other._read()))
+
+    def _read(self) -> Iterator[Metric | None]:
+        for source in self._sources:
+            yield from source()
+
+    def render(self) -> bytes:
+        """The page, in Prometheus' text format, UTF-8."""
+        return _text(filter(None, self._read()))
+
+    async def page(self) -> bytes:
+        """Like `render`, but yields to other tasks, because a page with many topics is a lot of work."""
+        await in_thread(partial(import_module, "prometheus_client"))  # the first time, this takes a tenth of a second
+        families: list[Metric | None] = []
+        for family in self._read():
+            families.append(family)
+            await trio.lowlevel.checkpoint()
+        return await in_thread(partial(_text, filter(None, families)))
+
+
+def _text(families: Iterable[Metric]) -> bytes:
+    from prometheus_client import (  # noqa: PLC0415 - saves 40 ms at start
+        CollectorRegistry,
+        ProcessCollector,
+        generate_latest,
+    )
+
+    registry = CollectorRegistry(auto_describe=False)
+    registry.register(_Collected(families))
+    ProcessCollector(registry=registry)
+    return generate_latest(registry)
+
+
+class _Collected:
+    """Passes all families to prometheus-client."""
+
+    def __init__(self, families: Iterable[Metric]) -> None:
+        self._families = families
+
+    def describe(self) -> Iterable[Metric]:
+        return ()
+
+    def collect(self) -> Iterable[Metric]:
+        """Families by name. Each may appear on the page only once."""
+        found: dict[str, Metric] = {}
+        for family in self._families:
+            if (known := found.setdefault(family.name, family)) is not family:
+                known.samples += family.samples
+        return found.values()
+
+
+def that_fit(items: Iterable[T], most: int, length: Callable[[T], int]) -> Iterator[T]:
+    """The items that fit on a page. There is room for `most` items whose names average 100 characters.
+
+    `length` returns the length of an item's name.
+    """
+    room = most * _USUAL_LENGTH
+    for item in items:
+        if length(item) <= room:
+            room -= length(item)
+            yield item
+
+
+def family_of(kind: str, name: str, text: str, samples: Iterable[tuple[dict[str, str], float]]) -> Metric:
+    """A gauge or counter from labels and values. The labels may differ from sample to sample."""
+    from prometheus_client.metrics_core import Metric  # noqa: PLC0415 - saves 40 ms at start
+
+    family = Metric(name, text, kind)
+    full_name = f"{name}_total" if kind == "counter" else name
+    for labels, value in samples:
+        family.add_sample(full_name, labels, value)
+    return family
+
+
+def _labelled(family: Metric, labels: Mapping[str, str]) -> Metric:
+    family.samples = [sample._replace(labels={**sample.labels, **labels}) for sample in family.samples]
+    return family
+
+
+def _family(kind: str, name: str, text: str, reading: Reading, labels: Sequence[str]) -> Metric:
+    from prometheus_client.metrics_core import (  # noqa: PLC0415 - saves 40 ms at start
+        CounterMetricFamily,
+        GaugeMetricFamily,
+    )
+
+    family = (GaugeMetricFamily if kind == "gauge" else CounterMetricFamily)(name, text, labels=labels)
+    for values, value in (reading if isinstance(reading, Mapping) else {(): reading}).items():
+        family.add_metric(values, value)
+    return family
+
+
+def _histogram_family(
+    name: str, text: str, histograms: Mapping[tuple[str, ...], Histogram], labels: Sequence[str]
+) -> Metric:
+    from prometheus_client.metrics_core import HistogramMetricFamily  # noqa: PLC0415 - saves 40 ms at start
+
+    family = HistogramMetricFamily(name, text, labels=labels)
+    bounds = [str(bound) for bound in LATENCY_BOUNDS] + ["+Inf"]
+    for values, histogram in histograms.items():
+        counts = list(zip(bounds, accumulate(histogram.buckets), strict=True))
+        family.add_metric(values, counts, histogram.total)
+    return family

@@ -1,6 +1,0 @@
-"""TLS of a node: the `ssl.` settings become contexts for its listeners, and for its connections to other nodes."""
-
-from barnabas.server.tls.link import EncryptedNetwork, encrypted
-from barnabas.server.tls.listener import TlsListener
-
-__all__ = ["EncryptedNetwork", "TlsListener", "encrypted"]
