@@ -174,7 +174,7 @@ def test_a_restore_as_other_clients_see_it(seaweedfs, tmp_path, buckets):
         source = ("--bucket-config", config_file(old_location, tmp_path / "old.properties"))
         done = command("tier", "restore", *source, "--replication-factor", "2", "--json", "--bootstrap", new.bootstrap)
         assert done.code == 0, done.err
-        assert [each["end_offset"] for each in done.json[0]["partitions"]] == [end, 0]
+        assert [each["end_offset"] for each in done.json[0]["partitions"]] == [end + 1, 0]  # with that marker
 
         writer = Producer({"bootstrap.servers": new.bootstrap, "transactional.id": "writer"})  # with the same id
         writer.init_transactions(SECONDS)
@@ -184,7 +184,7 @@ def test_a_restore_as_other_clients_see_it(seaweedfs, tmp_path, buckets):
         del writer
         wait_until_tiered(new.bootstrap, "t")
         restored = read(new.bootstrap, "t")
-        assert (restored[:10], keys(restored[10:]), restored[10][0]) == (original, ["new"] * 6, end)
+        assert (restored[:10], keys(restored[10:]), restored[10][0]) == (original, ["new"] * 6, end + 1)
 
         with blocking.Admin(new.bootstrap) as admin:
             new.node(admin.describe_topics(["t"])["t"].partitions[0].leader).stop()
