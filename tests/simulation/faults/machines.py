@@ -110,6 +110,7 @@ async def pause(nemesis: Nemesis) -> None:
         await trio.sleep(min(2 * nemesis.length(), _LONGEST_PAUSE))
     finally:
         nemesis.note(f"{node} goes on")
+        node.clock_jumped_at = trio.current_time()
         nemesis.cluster.pauses.resume(node.host)
         nemesis.busy.discard(node.id)
 

@@ -71,8 +71,9 @@ class Node:
         self.damaged: set[str] = set()
         """Folders of partitions in which records are not what was written."""
         self._clock: tuple[float, int, float] = (0.0, 0, 0.0)
-        self.clock_jumped_at = float("-inf")
         """From when on the wall clock is off, by how many ms, and by how many more in each ms."""
+        self.clock_jumped_at = float("-inf")
+        """To the node, the end of a pause is a jump too."""
         self.left: list[str] = []
         """What was open when its last life had ended in order, and is closed by now."""
         self._disks = self._mount()
