@@ -77,7 +77,7 @@ def _running(config: Path, *overrides: str) -> Iterator[_Node]:
 
 def _write(cluster: Cluster, topic: str, count: int, length: int) -> None:
     """Put schemas into a topic as a registry does. This says nothing about how fast it registers them."""
-    topics.create(cluster, topic, partitions=1)
+    topics.create(cluster, topic, partitions=1, settings={"cleanup.policy": "compact"})
     with blocking.Producer(cluster.bootstrap) as producer:
         receipts = [producer.send_soon(topic, value, key=key) for key, value in map(encode, _schemas(count, length))]
         for receipt in receipts:

@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Final, TypeVar
 import trio
 
 import barnabas
+from barnabas.client.admin import Admin
+from barnabas.client.admin_types import NewTopic
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.net.addresses import host_port_text
@@ -33,6 +35,7 @@ from barnabas.runtime.http.node_pages import probe_pages, show
 from barnabas.runtime.http.server import Answer, Handler, HttpLimits, HttpRequest, HttpServer
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.service.topics import check_compacted
 
 if TYPE_CHECKING:
     from barnabas.runtime.tls import TlsListener
@@ -151,13 +154,12 @@ def _read(setting: str, path: str, read: Callable[[str], T]) -> T:
 
 
 async def ensure_topic(cluster: Cluster, settings: RegistrySettings) -> None:
-    """Create the topic of the schemas unless it exists. Raises ClientError."""
+    """Create the topic of the schemas, or check the one that exists. Raises ClientError."""
     found = (await cluster.refresh([settings.topic])).topics.get(settings.topic)
     if found is not None and not found.error:
+        # Any other name may be a mistake, and compaction would destroy that topic's records.
+        await check_compacted(cluster, settings.topic, may_change=settings.topic == "_schemas")
         return
-    from barnabas.client.admin import Admin  # noqa: PLC0415 - saves 25 ms at start
-    from barnabas.client.admin_types import NewTopic  # noqa: PLC0415 - saves 25 ms at start
-
     admin = Admin(cluster)
     replicas = min(settings.replication_factor, len((await admin.describe_cluster()).brokers))
     safety = str(max(1, replicas - 1))  # so that a schema on only one broker is not acknowledged

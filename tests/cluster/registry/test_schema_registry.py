@@ -23,13 +23,17 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, Proto
 from confluent_kafka.serialization import MessageField, SerializationContext
 from opentelemetry.proto.common.v1.common_pb2 import KeyValue
 
-from barnabas.client import UndecodableRecord
-from barnabas.client.blocking import Consumer, Producer
+from barnabas.client import Cluster, ConfigurationError, UndecodableRecord
+from barnabas.client.admin import TOPIC
+from barnabas.client.blocking import Admin, Consumer, Producer
 from barnabas.client.schemas import JsonSerializer, SchemaDeserializer, SchemaRegistry
+from barnabas.registry.process import ensure_topic
+from barnabas.registry.settings import RegistrySettings
 from barnabas.testing import schema_registry
 from barnabas.testing.running import Kafka
 from tests.support.cli.command_harness import run_command
 from tests.support.registry.foreign_schemas import CONFLUENT
+from tests.support.waiting import eventually
 
 ORDER = """{"type": "record", "name": "Order", "fields": [{"name": "item", "type": "string"}]}"""
 VALUE = SerializationContext("orders", MessageField.VALUE)
@@ -190,6 +194,17 @@ def test_a_registry_that_starts_again_goes_on(barnabas: Kafka, connect: Connect)
     again = connect(barnabas.schema_registry)
     assert again.get_latest_version("a").schema_id == 1
     assert again.register_schema("a", Schema('"long"', "AVRO")) == 2
+
+
+async def test_schemas_are_never_kept_in_a_topic_that_forgets(barnabas: Kafka) -> None:
+    async with Cluster(barnabas.bootstrap) as cluster:
+        for name in ("_schemas", "orders"):
+            barnabas.create_topic(name)
+        with pytest.raises(ConfigurationError, match=r"orders must have cleanup\.policy=compact"):
+            await ensure_topic(cluster, RegistrySettings(barnabas.bootstrap, topic="orders"))
+        await ensure_topic(cluster, RegistrySettings(barnabas.bootstrap))
+    with Admin(barnabas.bootstrap) as admin:
+        eventually(lambda: "compact" in [it.value for it in admin.describe_configs(TOPIC, ["_schemas"])["_schemas"]])
 
 
 def test_the_topic_of_another_registry_is_read(barnabas: Kafka, connect: Connect) -> None:

@@ -7,11 +7,11 @@ from typing import Final
 
 import trio
 
-from barnabas.connect.herder.changes import Changes
 from barnabas.connect.herder.config_records import Record, decode, encode
 from barnabas.connect.herder.config_state import ConfigState
 from barnabas.connect.herder.decisions import Decision
-from barnabas.connect.herder.logs import Log
+from barnabas.service.changes import Changes
+from barnabas.service.topic_log import Log
 
 
 class ConfigStore:

@@ -18,10 +18,10 @@ from barnabas.client.errors import AssignorFailed, BrokerError, ClientError, Con
 from barnabas.client.groups.membership import GroupMembership
 from barnabas.client.groups.membership_types import GroupAssignment, JoinedMember
 from barnabas.connect.herder.assignment import PROTOCOL, Assignment, Assignor, Member
-from barnabas.connect.herder.changes import Changes
 from barnabas.connect.herder.config_store import ConfigStore
 from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.logging import get_logger
+from barnabas.service.changes import Changes
 
 log = get_logger("barnabas.connect.herder")
 

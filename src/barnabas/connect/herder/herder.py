@@ -14,14 +14,12 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError
 from barnabas.connect.api import ConnectError, SettingError
 from barnabas.connect.herder import decisions
-from barnabas.connect.herder.changes import Changes
 from barnabas.connect.herder.config_records import Config, LoggerLevel, Record, Restart, Target
 from barnabas.connect.herder.config_state import ConfigState, Connector
 from barnabas.connect.herder.config_store import ConfigStore
 from barnabas.connect.herder.groups import Alone, Distributed, Group
 from barnabas.connect.herder.jobs import Job
 from barnabas.connect.herder.loggers import Loggers
-from barnabas.connect.herder.logs import Log, MemoryLog, TopicLog
 from barnabas.connect.herder.refusals import BadRequest, Refusal
 from barnabas.connect.herder.runner import Runner
 from barnabas.connect.herder.runs import Parts
@@ -30,6 +28,8 @@ from barnabas.connect.herder.status_board import StatusBoard
 from barnabas.connect.herder.statuses import Status
 from barnabas.connect.runtime.worker import Worker
 from barnabas.runtime.logging import get_logger
+from barnabas.service.changes import Changes
+from barnabas.service.topic_log import Log, MemoryLog, TopicLog
 
 log = get_logger("barnabas.connect.herder")
 

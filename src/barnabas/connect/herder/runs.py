@@ -20,7 +20,6 @@ import trio
 from barnabas.client.errors import ClientError
 from barnabas.connect.api import FatalError
 from barnabas.connect.herder import decisions
-from barnabas.connect.herder.changes import Changes
 from barnabas.connect.herder.config_records import Record, Restart, Target
 from barnabas.connect.herder.config_state import Tasks
 from barnabas.connect.herder.config_store import ConfigStore
@@ -31,6 +30,7 @@ from barnabas.connect.herder.statuses import State
 from barnabas.connect.runtime.task import Listener
 from barnabas.connect.runtime.worker import Worker
 from barnabas.runtime.logging import get_logger
+from barnabas.service.changes import Changes
 
 log = get_logger("barnabas.connect.herder")
 

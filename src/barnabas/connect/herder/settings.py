@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from barnabas.connect.api import SettingError, setting
 from barnabas.connect.herder.groups import GroupSettings
-from barnabas.connect.herder.logs import CompactedTopic
 from barnabas.connect.runtime.settings import WorkerSettings
+from barnabas.service.topic_log import CompactedTopic
 
 
 class HerderSettings(WorkerSettings):

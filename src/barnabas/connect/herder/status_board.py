@@ -10,13 +10,13 @@ import trio
 from msgspec.structs import replace
 
 from barnabas.client.errors import ClientError
-from barnabas.connect.herder.changes import Changes
 from barnabas.connect.herder.config_state import ConfigState
 from barnabas.connect.herder.groups import Group
 from barnabas.connect.herder.jobs import Job
-from barnabas.connect.herder.logs import Log
 from barnabas.connect.herder.statuses import Pair, State, Status, Statuses, status_record, topic_forgotten, topic_used
 from barnabas.runtime.logging import get_logger
+from barnabas.service.changes import Changes
+from barnabas.service.topic_log import Log
 
 log = get_logger("barnabas.connect.herder")
 

@@ -8,10 +8,10 @@ from typing import Final
 from barnabas.client.dead_letters.headers import name_of
 from barnabas.client.producer.producer import Producer
 from barnabas.connect.api import Place
-from barnabas.connect.clients.topics import create_if_missing
 from barnabas.connect.runtime.attempt import Attempt
 from barnabas.connect.runtime.common_settings import SinkSettings
 from barnabas.connect.runtime.pipeline import Failure, Raw, RawHeaders
+from barnabas.service.topics import create_if_missing
 
 _PREFIX: Final = "__connect.errors."
 _LONGEST_MESSAGE, _LONGEST_TRACE = 1000, 8000

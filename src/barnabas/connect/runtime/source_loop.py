@@ -11,7 +11,6 @@ import trio
 from barnabas.client.background import Background
 from barnabas.client.errors import ClientError
 from barnabas.connect.api import FatalError, Offsets, RetriableError, Source
-from barnabas.connect.clients.topics import create_if_missing
 from barnabas.connect.data import SourceRecord
 from barnabas.connect.runtime.attempt import Attempt
 from barnabas.connect.runtime.common_settings import SourceSettings
@@ -30,6 +29,7 @@ from barnabas.connect.runtime.offsets.table import OffsetStore, check_flat
 from barnabas.connect.runtime.offsets.topic import TopicStore
 from barnabas.connect.runtime.pipeline import Conversion, Failure, Stage, runs_of
 from barnabas.connect.runtime.positions import offsets_of, polled_records
+from barnabas.service.topics import create_if_missing
 
 
 def transactional_id(group: str | None, connector: str, task: int) -> str:

@@ -21,8 +21,8 @@ from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.positions import ConsumerRecord
 from barnabas.client.producer import Producer
 from barnabas.client.producer.producer import SupervisedProducer
-from barnabas.connect.clients.topics import create_if_missing
 from barnabas.runtime.logging import get_logger
+from barnabas.service.topics import create_if_missing
 from barnabas.sql.engine.settings import EngineSettings, Properties
 from barnabas.sql.language.printing import string
 from barnabas.streams.errors import RecordError, UndecodableInput

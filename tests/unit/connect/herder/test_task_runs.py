@@ -5,15 +5,15 @@ import pytest
 from barnabas.connect.api import FatalError
 from barnabas.connect.herder import decisions
 from barnabas.connect.herder.assignment import Assignment
-from barnabas.connect.herder.changes import Changes
 from barnabas.connect.herder.config_records import encode
 from barnabas.connect.herder.config_store import ConfigStore
 from barnabas.connect.herder.groups import Alone
 from barnabas.connect.herder.jobs import Job
-from barnabas.connect.herder.logs import MemoryLog
 from barnabas.connect.herder.runs import Parts, TaskRun
 from barnabas.connect.runtime.settings import WorkerSettings
 from barnabas.connect.runtime.worker import Worker
+from barnabas.service.changes import Changes
+from barnabas.service.topic_log import MemoryLog
 
 
 class LaggingLog(MemoryLog):

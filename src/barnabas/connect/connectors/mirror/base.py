@@ -14,10 +14,10 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError
 from barnabas.connect.api import Source
 from barnabas.connect.clients.settings import ClientSettings
-from barnabas.connect.clients.topics import create_if_missing
 from barnabas.connect.connectors.mirror.settings import FlowSettings, Side
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.runtime.logging import get_logger
+from barnabas.service.topics import create_if_missing
 
 F = TypeVar("F", bound=FlowSettings)
 T = TypeVar("T")

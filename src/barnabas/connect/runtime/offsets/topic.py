@@ -14,14 +14,13 @@ import trio
 
 from barnabas.client.admin.admin import Admin
 from barnabas.client.cluster import Cluster
-from barnabas.client.config_kinds import TOPIC
 from barnabas.client.consumer.consumer import Consumer
-from barnabas.client.errors import BrokerError, ClientError
+from barnabas.client.errors import ClientError, ConfigurationError
 from barnabas.client.producer.producer import Producer, SupervisedProducer
 from barnabas.connect.api import FatalError, Offsets, Place
-from barnabas.connect.clients.topics import create_if_missing
 from barnabas.connect.runtime.offsets.table import OffsetStore, OffsetTable
 from barnabas.connect.runtime.settings import WorkerSettings
+from barnabas.service.topics import check_compacted, create_if_missing
 
 _TRUSTED_SECONDS: Final = 60.0
 """Far less than any `delete.retention.ms` with which a compacted topic can be read."""
@@ -54,15 +53,11 @@ class TopicStore:
         size = (settings.offset_storage_partitions, settings.offset_storage_replication_factor)
         async with self._connect("admin") as cluster:
             if not await create_if_missing(cluster, self._topic, *size, configs):
-                await self._check_compacted(Admin(cluster))
+                try:
+                    await check_compacted(cluster, self._topic)
+                except ConfigurationError as error:
+                    raise FatalError(str(error)) from None
         self._exists = True
-
-    async def _check_compacted(self, admin: Admin) -> None:
-        found = (await admin.describe_configs(TOPIC, [self._topic]))[self._topic]
-        if isinstance(found, BrokerError):
-            return  # as in Kafka, a worker need not be allowed to see the settings
-        if any(each.name == "cleanup.policy" and each.value != "compact" for each in found):
-            raise FatalError(f"the topic {self._topic} must have cleanup.policy=compact, or it loses offsets")
 
     async def read(self, connector: str, *, strict: bool = True) -> Offsets:
         await self.create()

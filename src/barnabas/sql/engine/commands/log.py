@@ -9,9 +9,9 @@ from typing import Final
 import trio
 
 from barnabas.client.cluster import Cluster
-from barnabas.connect.herder.changes import Changes
-from barnabas.connect.herder.logs import CompactedTopic, Log, MemoryLog, TopicLog
 from barnabas.runtime.logging import get_logger
+from barnabas.service.changes import Changes
+from barnabas.service.topic_log import CompactedTopic, Log, MemoryLog, TopicLog
 from barnabas.sql.engine.commands.records import SECRET_KEY, Command, decode, encode
 from barnabas.sql.engine.commands.state import State
 from barnabas.sql.engine.refusals import unavailable

@@ -11,8 +11,8 @@ import trio
 
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import Place
-from barnabas.connect.herder.changes import Changes
 from barnabas.runtime.logging import get_logger
+from barnabas.service.changes import Changes
 from barnabas.sql.engine.commands.log import CommandLog
 from barnabas.sql.engine.commands.state import Persistent
 from barnabas.sql.engine.persistent.applications import application_of

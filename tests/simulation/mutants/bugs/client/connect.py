@@ -5,9 +5,10 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from barnabas.connect.herder import logs, runs
+from barnabas.connect.herder import runs
 from barnabas.connect.runtime import sink_loop
 from barnabas.connect.runtime.offsets.topic import TopicStore
+from barnabas.service.topic_log import TopicLog
 from tests.simulation.connect.story import run_workers
 from tests.simulation.mutants.mutant import Mutant, Patch, always, wrapped
 
@@ -44,7 +45,7 @@ MUTANTS: Final = (
     ),
     _bug(
         "connect: workers change the configs without a transaction",
-        (Patch(logs.TopicLog, "append_decided", _appends_plainly),),
+        (Patch(TopicLog, "append_decided", _appends_plainly),),
         4,
         promise="two users have created",
     ),

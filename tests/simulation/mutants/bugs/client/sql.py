@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from barnabas.connect.herder.logs import TopicLog
+from barnabas.service.topic_log import TopicLog
 from barnabas.sql.engine.commands.log import CommandLog
 from barnabas.sql.engine.persistent import supervisor
 from barnabas.sql.engine.persistent.supervisor import Supervisor

@@ -1,4 +1,4 @@
-"""Where configs and statuses are kept: in a compacted topic, or for a standalone worker in memory."""
+"""Where Connect and SQL keep their state: in a compacted topic, or for a standalone process in memory."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from typing import Final, Protocol, TypeAlias
 import msgspec
 import trio
 
-from barnabas.client.admin import TOPIC, Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import (
@@ -22,14 +21,14 @@ from barnabas.client.errors import (
 from barnabas.client.positions import ConsumerRecord
 from barnabas.client.producer import Producer
 from barnabas.client.producer.producer import SupervisedProducer
-from barnabas.connect.clients.topics import create_if_missing
-from barnabas.connect.herder.changes import Changes
-from barnabas.connect.herder.statuses import Pair
 from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.logging import get_logger
+from barnabas.service.changes import Changes
+from barnabas.service.topics import check_compacted, create_if_missing
 
 log = get_logger("barnabas.connect.herder")
 
+Pair: TypeAlias = tuple[bytes, bytes | None]
 Replay: TypeAlias = Callable[[bytes | None, bytes | None, int], None]
 """Takes a record's key, value and offset. Raises ValueError if they make no sense."""
 
@@ -176,19 +175,11 @@ class TopicLog:
         topic, name = self._topic, self._topic.name
         configs = {**topic.configs, "cleanup.policy": "compact"}
         if not await create_if_missing(self._cluster, name, topic.partitions, topic.replicas, configs):
-            await self._check_compacted()
+            await check_compacted(self._cluster, name)
         partitions = await self._count_partitions()
         if self._transactional_id is not None and partitions != 1:
             raise ConfigurationError(f"the topic {name} must have one partition, and has {partitions}")
         return partitions
-
-    async def _check_compacted(self) -> None:
-        name = self._topic.name
-        found = (await Admin(self._cluster).describe_configs(TOPIC, [name]))[name]
-        if isinstance(found, BrokerError):
-            return  # as in Kafka, a worker need not be allowed to see the settings
-        if any(each.name == "cleanup.policy" and each.value != "compact" for each in found):
-            raise ConfigurationError(f"the topic {name} must have cleanup.policy=compact, or it loses records")
 
     async def _count_partitions(self) -> int:
         backoff = self._cluster.backoff(f"waiting for the topic {self._topic.name}")

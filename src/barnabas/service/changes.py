@@ -1,4 +1,4 @@
-"""How the herder's loops wait. Each compares what is with what should be, whenever anything has changed."""
+"""How a service's loops wait. Each compares what is with what should be, whenever anything has changed."""
 
 from __future__ import annotations
 
