@@ -88,6 +88,8 @@ class Journey:
         """The site whose link copies from `home`."""
         self.true_stops = set()
         """The reasons that the link has had to stop."""
+        self._wiped = {}
+        """The controller of each site that has lost its vote. A quorum survives only one."""
         self._seed, self._nursery, self._trace = seed, nursery, trace
 
     def note(self, what):
@@ -220,6 +222,7 @@ class Journey:
         faults = schedule.Plan(plan.faults, pause, 1.0, synced=plan.has("synced"), lonely=plan.min_isr == 1, loss=loss)
         site.cluster.seed += 1 << 32  # or each stretch would get the same faults
         nemesis = schedule.Nemesis(site.cluster, faults)
+        nemesis.wiped = self._wiped.get(site)
         self._nursery.start_soon(nemesis.run)
         async with trio.open_nursery() as nursery:
             nursery.start_soon(trouble_bucket, site.cluster, MOODS if plan.has("tiers") else (), pause, 1.0)
@@ -227,7 +230,8 @@ class Journey:
             nursery.cancel_scope.cancel()
         await nemesis.heal()
         await nemesis.repair()
-        self.counts["faults"] += nemesis.faults
+        self._wiped[site] = nemesis.wiped
+        self.counts["single faults"] += nemesis.faults
 
     @asynccontextmanager
     async def perhaps_shaken(self, site):

@@ -72,8 +72,10 @@ async def lose_disk(journey, *, is_old=False, is_alone=False, has_wrong_url=Fals
     for each in (*stale, node):
         each.start()
     async with journey.perhaps_shaken(site):
-        await _elect(journey, site)
+        await until(site.cluster.is_ready, f"{site} is not ready")
     await _elect(journey, site)
+    async with journey.perhaps_shaken(site):
+        await journey.settle(site)
     if journey.has_queue and site is journey.home and journey.plan.brokers == 1 and not is_old:
         await journey.start_queue()  # its position was on that disk alone
     if site is journey.home:
@@ -128,6 +130,8 @@ def _bring_back(wrong, right):
 
 
 async def _elect(journey, site):
+    """Only while all brokers run, or the election would also give up what the absent ones have."""
+
     async def elect(admin):
         states = [(topic.name, each) for topic in site.image.topics for each in topic.partitions.values()]
         leaderless = sorted((name, each.index) for name, each in states if each.leader < 0)
