@@ -28,8 +28,11 @@ _TYPO = f"{URL}-typo"
 
 def _uploaded(site, place):
     """Where the partition ends in the bucket."""
-    objects = site.cluster.store.objects
-    name = f"{partition_folder(site.cluster.cluster_id, site.topic(place[0]).id, place[1])}/{HEAD}"
+    folder = partition_folder(site.cluster.cluster_id, site.topic(place[0]).id, place[1])
+    return _end_of(site.cluster.store.objects, f"{folder}/{HEAD}")
+
+
+def _end_of(objects, name):
     return decode(objects.get(name).data, Head, name).log.end if name in objects.contents else 0
 
 
@@ -122,7 +125,7 @@ async def _run_with_wrong_url(journey, site, node):
 
 def _bring_back(wrong, right):
     """A partition's first upload cannot know a wrong bucket. `tier status` then asks for its objects."""
-    heads = (name for name in wrong.contents if name.endswith(f"/{HEAD}") and name not in right.contents)
+    heads = (name for name in wrong.contents if name.endswith(f"/{HEAD}") and not _end_of(right, name))
     folders = tuple(name.removesuffix(HEAD) for name in heads)
     for name, data in wrong.contents.items():
         if name.startswith(folders):
