@@ -16,9 +16,19 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from barnabas.broker.tiering.local_retention import is_trusted, replica_of, settle_start, synced
+from msgspec import UNSET
+from msgspec.structs import replace
+
+from barnabas.broker.tiering.local_retention import (
+    LastCopy,
+    first_last_copy,
+    is_trusted,
+    replica_of,
+    settle_start,
+    synced,
+)
 from barnabas.broker.tiering.resources import Superseded
-from barnabas.broker.tiering.uploads import new_name, segments_after, upload
+from barnabas.broker.tiering.uploads import new_name, segments_after, upload, upload_again
 from barnabas.metadata.records import LeaderRecoveryState
 from barnabas.runtime.logging import get_logger
 from barnabas.server.remote_batches import producers_before, read_batches
@@ -40,8 +50,29 @@ if TYPE_CHECKING:
 logger = get_logger("barnabas.broker.tiering")
 
 
+class UnprovenBucket(Exception):
+    """Neither the log nor the metadata shows that this bucket has all that was uploaded."""
+
+    def __init__(self, url: str, known_url: str) -> None:
+        super().__init__(
+            f"the partition has records in {known_url}, and {url} may be an outdated copy: bring back the earlier URL"
+            " until the partition works, or restore the topic from the copy under another name"
+        )
+
+
+def _may_span_cut(partition: Partition, cut_offset: int) -> bool:
+    """Whether a transaction that began in the remote part may have been open at a mirror's cut. Raises StorageError."""
+    log, start = partition.log, partition.log.local_start_offset
+    if not log.has_remote_part or cut_offset < start:
+        return False
+    return bool(open_before(log.snapshots.load(start, start, log.recovery_notes), start))
+
+
 def must_await_bucket(partition: Partition, image: MetadataImage, *, has_just_led: bool) -> bool:
-    """Whether a new leader may serve nothing before these steps. Others go on while the bucket is down."""
+    """Whether a new leader may serve nothing before these steps. Others go on while the bucket is down.
+
+    Raises StorageError.
+    """
     log, state = partition.log, image.topics.partition(*partition.key)
     if state is None or state.blank or not state.leader_epoch or not log.config.remote_storage_enable:
         return False
@@ -56,6 +87,7 @@ def must_await_bucket(partition: Partition, image: MetadataImage, *, has_just_le
         or (len(state.isr) == 1 and end in (0, log.doubtful_end))
         or (log.certain_start < log.log_start_offset and bool(state.bucket or log.local_starts))
         or (log.has_remote_part and bool(open_before(log.producers, log.local_start_offset)))
+        or _may_span_cut(partition, mirror.cut_offset)
     )
 
 
@@ -93,7 +125,7 @@ class Continuation:
         self._partition: Final = remote.partition
         self._check: Final = check
 
-    async def run(self, head: Head) -> Head:
+    async def run(self, head: Head, known_url: str) -> Head:
         """Take the steps that are needed, and return the head after them."""
         partition, log = self._partition, self._partition.log
         settle_start(partition, head)
@@ -104,6 +136,14 @@ class Continuation:
         end = min(head.log.end, mirror.cut_offset) if is_cut else head.log.end
         is_at_cut = is_cut and replica_of(partition).last_epoch < mirror.cut_epoch
         is_behind = decisions.is_behind(head, replica_of(partition), end)
+        is_short = is_behind or (partition.awaits_bucket and log.log_end_offset in (0, log.short_end))
+        if is_short and known_url not in ("", self._remote.bucket.url):
+            partition.awaits_bucket = True
+            raise UnprovenBucket(self._remote.bucket.url, known_url)
+        if head.reopened_from is not UNSET and not is_cut:
+            return await self._reopen(head, head.reopened_from, is_behind=is_behind)
+        if not is_cut and head.log.end < log.local_start_offset and _may_span_cut(partition, mirror.cut_offset):
+            return await self._reopen(head, head.log.end, is_behind=is_behind)
         reopens = is_at_cut and partition.awaits_bucket and not is_behind and self._has_remote_transaction(head, end)
         if reopens:
             head, end = await self._with_local_tail(head), log.log_end_offset
@@ -124,6 +164,19 @@ class Continuation:
         if partition.mirror is None and not is_cut:
             await self._end_transactions(head.log)
         return head
+
+    async def _reopen(self, head: Head, first: int, *, is_behind: bool) -> Head:
+        """An earlier leader has set aside what this log counts on, and has not uploaded it with the new outcomes."""
+        partition, remote = self._partition, self._remote
+        partition.awaits_bucket = True
+        whole = head if is_behind else await remote.with_pages(partial(decisions.aligned, head, replica_of(partition)))
+        head = await self._claim(head, replace(whole, reopened_from=first))
+        if not is_behind:
+            head = await self._with_local_tail(head)
+        first = min(max(first, head.log.start, partition.log.log_start_offset), head.log.end)
+        await self._make_anew(head.log, await producers_at(remote, head.log, first), head.log.end)
+        shorter = await remote.with_pages(partial(decisions.set_aside_from, head, first))
+        return await self._claim(head, replace(shorter, reopened_from=UNSET))
 
     def _check_waiting(self) -> None:
         """If tiering is turned off meanwhile, the leader serves at once."""
@@ -166,12 +219,20 @@ class Continuation:
         """A mirror's source may end a transaction otherwise than the indexes say. So its records return to the disk,
         and are uploaded again when it has ended.
         """
-        partition, before = self._partition, self._partition.log.log_end_offset
+        partition = self._partition
         producers = await producers_at(self._remote, history, end)
         end, first_open = producers.end_offset, producers.unstable.first_open
         if is_cut and first_open is not None:
             first = max(first_open, history.start, partition.log.log_start_offset)
             producers = await producers_at(self._remote, history, first)
+        await self._make_anew(history, producers, end)
+
+    async def _make_anew(self, history: History, producers: ProducerStates, end: int) -> None:
+        """Replace the log with the history's records from the producers' end up to `end`."""
+        partition, before = self._partition, self._partition.log.log_end_offset
+        while missing := await first_last_copy(self._remote, history, end):
+            if not await upload_again(self._resources, self._remote, *missing):
+                raise LastCopy(self._remote, *missing)
         self._check_waiting()
         go_on_from(partition, history, producers, self._resources.now_ms())
         await self._download(history, producers.end_offset, end)

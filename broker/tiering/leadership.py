@@ -11,6 +11,8 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+import trio
+
 from barnabas.broker.tiering.continuing import Continuation
 from barnabas.broker.tiering.later_epochs import Fenced, ask_for_later_epoch
 from barnabas.broker.tiering.local_retention import (
@@ -34,6 +36,7 @@ from barnabas.broker.tiering.uploads import (
     upload,
     upload_again,
 )
+from barnabas.metadata.features import Release
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.bucket.errors import BucketError
 from barnabas.storage.log.leader_epochs import LeaderEpochs
@@ -52,6 +55,7 @@ if TYPE_CHECKING:
 
 logger = get_logger("barnabas.broker.tiering")
 
+_RECORDING_SECONDS: Final = 5.0
 
 Commit = Callable[[Head], Head]
 """Adds objects that are whole in the bucket to the head that has announced them."""
@@ -65,6 +69,13 @@ class MissingHead(Exception):
             f"the partition has records in {known_url}, but {remote.bucket.url} has no {remote.name_of(HEAD)}: bring"
             " back the objects or the earlier URL, or give the records up by turning the topic's tiering off"
         )
+
+
+class UnrecordedBucket(Exception):
+    """A leader without its disk could not tell a wrong bucket from this one yet."""
+
+    def __init__(self, url: str) -> None:
+        super().__init__(f"uploads wait, because the controllers have not recorded that the partition uses {url}")
 
 
 class Plan(NamedTuple):
@@ -118,7 +129,8 @@ class Leadership:
     async def work(self) -> None:
         """Take steps until nothing is left to do now.
 
-        Raises Superseded, Fenced, MissingHead, MissingRecords, LastCopy, StorageError and the errors of a `RemoteLog`.
+        Raises Superseded, Fenced, MissingHead, MissingRecords, LastCopy, UnprovenBucket, UnrecordedBucket, StorageError
+        and the errors of a `RemoteLog`.
         """
         self.awaited = self._failed_deletion = None
         is_done = False
@@ -158,8 +170,19 @@ class Leadership:
         if is_fresh:
             has_deleted |= await self._delete_expired(head)
         if writing is not None:
+            await self._until_recorded()
             self._written = writing.keys, await writing.write()
         return writing is not None or has_deleted
+
+    async def _until_recorded(self) -> None:
+        context, url = self._resources.context, self._remote.bucket.url
+        if self._known_url() == url or not context.image().features.has_release(Release.FOURTH):
+            return  # the controllers of 83a94840 record no bucket
+        with trio.move_on_after(_RECORDING_SECONDS):
+            await context.cache.wait_until(lambda _: self._known_url() == url)
+        self._check()
+        if self._known_url() != url:
+            raise UnrecordedBucket(url)
 
     async def _delete_expired(self, head: Head) -> bool:
         """Returns whether an object was missing, and is there now. Uploads go on in any case."""
@@ -179,6 +202,9 @@ class Leadership:
         """Let the metadata know where the head is."""
         partition, head, known = self._partition, self._remote.head, self._known_url()
         url = self._remote.bucket.url if head is not None and head.sequence else known
+        is_fitted = head and head.leader_epoch == self.epoch and head.log.end >= partition.log.local_start_offset
+        if known and (partition.awaits_bucket or not is_fitted):
+            url = known  # another bucket counts only once its head has been fitted to a whole log
         if gives_up_remote_records(partition.log.config):
             url = ""
         if url == known:
@@ -215,7 +241,7 @@ class Leadership:
             known = self._known_url()
             if known and not head.sequence and (partition.awaits_bucket or known != self._remote.bucket.url):
                 raise MissingHead(self._remote, known)
-            head = await Continuation(self._resources, self._remote, self._check).run(head)
+            head = await Continuation(self._resources, self._remote, self._check).run(head, known)
         self._complete_epochs(head)
         self.report_bucket()
         self.stop_waiting()

@@ -8,9 +8,11 @@ from math import inf
 from typing import TYPE_CHECKING
 
 import trio
+from msgspec import UNSET
 
 from barnabas.broker.restore.leader_claims import is_claimed
 from barnabas.broker.tiering.resources import Resources, Superseded
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import Disk, StorageError
 from barnabas.storage.log.retention import locally_expired_segments
 from barnabas.storage.remote.decisions import Replica, covered_end
@@ -20,18 +22,22 @@ if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.tiering.remote_log import RemoteLog
     from barnabas.storage.config import LogConfig
-    from barnabas.storage.remote.head import Head
+    from barnabas.storage.remote.head import Head, History
     from barnabas.storage.remote.segments import RemoteSegment
+
+logger = get_logger("barnabas.broker.tiering")
 
 
 class LastCopy(Exception):
     """The head lists a segment that the bucket does not have whole."""
 
     def __init__(self, remote: RemoteLog, segment: RemoteSegment, keys: list[str]) -> None:
+        how = f"with DeleteRecords at offset {segment.end}"
+        if remote.partition.awaits_bucket:
+            how = "by moving the partition's folder away while this broker is stopped"
         super().__init__(
             f"{remote.bucket.url}/{remote.name_of(keys[0])} is missing or has a wrong size, so the offsets from"
-            f" {segment.start} on stay on the disk: bring it back, or give the records up with DeleteRecords at offset"
-            f" {segment.end}"
+            f" {segment.start} on stay on the disk: bring it back, or give the records up {how}"
         )
         self.segment, self.keys = segment, keys
 
@@ -54,6 +60,13 @@ def settle_start(partition: Partition, head: Head) -> None:
     log = partition.log
     start = max(log.certain_start, head.log.start)
     if start < min(log.log_start_offset, head.log.end):
+        logger.warning(
+            "a log takes back its start from the bucket",
+            topic=partition.topic,
+            partition=partition.index,
+            before=log.log_start_offset,
+            start=start,
+        )
         log.regain_start(start, joined(between(head.log.epochs, start, log.log_start_offset), log.epochs.entries()))
         if partition.leader is not None:
             partition.leader.start_offset = start
@@ -97,7 +110,8 @@ def next_local_start(partition: Partition, head: Head | None, now_ms: int) -> in
     limit = partition.log.log_end_offset
     count = _expired_count(partition, now_ms)
     if count and head is not None:
-        limit = covered_end(head, replica_of(partition)) if is_trusted(head, partition.leader_epoch) else 0
+        is_final = is_trusted(head, partition.leader_epoch) and head.reopened_from is UNSET
+        limit = covered_end(head, replica_of(partition)) if is_final else 0
     bases = (segment.base_offset for segment in partition.log.segments[1 : count + 1])
     return max((base for base in bases if base <= limit), default=None)
 
@@ -136,16 +150,25 @@ async def delete_expired(resources: Resources, remote: RemoteLog, head: Head) ->
 
 
 async def _check_objects(resources: Resources, remote: RemoteLog, head: Head, end: int) -> None:
-    offset = max(remote.partition.log.local_start_offset, head.log.start)
+    async with resources.requests:
+        if missing := await first_last_copy(remote, head.log, end):
+            if (await remote.read_head()).log.start != head.log.start:
+                raise Superseded
+            raise LastCopy(remote, *missing)
+
+
+async def first_last_copy(remote: RemoteLog, history: History, end: int) -> tuple[RemoteSegment, list[str]] | None:
+    """The first segment before `end` that has records on this disk and lacks objects, with their keys."""
+    log = remote.partition.log
+    offset = max(log.local_start_offset, history.start)
+    end = min(end, history.shared_end(log.epochs.entries(), log.log_end_offset))
     while offset < end:
-        async with resources.requests:
-            segment = await remote.with_pages(partial(head.log.segment_at, offset))
-            assert segment is not None
-            if keys := await remote.missing_objects(segment):
-                if (await remote.read_head()).log.start != head.log.start:
-                    raise Superseded
-                raise LastCopy(remote, segment, keys)
+        segment = await remote.with_pages(partial(history.segment_at, offset))
+        assert segment is not None
+        if keys := await remote.missing_objects(segment):
+            return segment, keys
         offset = segment.end
+    return None
 
 
 async def synced(resources: Resources, partition: Partition) -> None:

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from barnabas.broker.tiering.continuing import must_await_bucket
+from barnabas.broker.tiering.continuing import UnprovenBucket, must_await_bucket
 from barnabas.broker.tiering.later_epochs import Fenced
-from barnabas.broker.tiering.leadership import Leadership, MissingHead
+from barnabas.broker.tiering.leadership import Leadership, MissingHead, UnrecordedBucket
 from barnabas.broker.tiering.local_retention import (
     LastCopy,
     delete_expired,
@@ -87,9 +87,15 @@ class TieredReplica:
             self._leadership = Leadership(self._resources, self.remote)
             self._active_base = partition.log.active.base_offset
             has_just_led = before is not None and before.epoch + 1 == partition.leader_epoch
-            if was_waiting or must_await_bucket(partition, self._resources.context.image(), has_just_led=has_just_led):
+            if was_waiting or self._must_wait(has_just_led=has_just_led):
                 partition.awaits_bucket = True
                 self._wake()
+
+    def _must_wait(self, *, has_just_led: bool) -> bool:
+        try:
+            return must_await_bucket(self._partition, self._resources.context.image(), has_just_led=has_just_led)
+        except StorageError:
+            return True  # the task reports a failed disk, which must not happen amid a change of roles
 
     def _stop(self) -> None:
         if self._working is not None:
@@ -208,7 +214,16 @@ class TieredReplica:
             self._is_wanted |= not partition.error
         except (Conflict, Fenced) as error:
             return str(error), True
-        except (*REMOTE_ERRORS, LastCopy, MissingHead, MissingRecords, OtherBucket, CorruptIndex) as error:
+        except (
+            *REMOTE_ERRORS,
+            LastCopy,
+            MissingHead,
+            MissingRecords,
+            OtherBucket,
+            UnprovenBucket,
+            UnrecordedBucket,
+            CorruptIndex,
+        ) as error:
             return str(error), False
         except StorageError as error:
             resources.replicas.storage_failed(error)

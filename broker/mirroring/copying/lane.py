@@ -14,6 +14,7 @@ from typing import Final
 import msgspec
 import trio
 
+from barnabas.broker.mirroring.copying import outcomes
 from barnabas.broker.mirroring.copying.identity import compare_last_batch, is_over_quota
 from barnabas.broker.mirroring.copying.limits import LARGEST_FETCH, Appetite, FetchMemory, Throttle
 from barnabas.broker.mirroring.copying.partition_copy import PartitionCopy
@@ -212,10 +213,13 @@ class Lane:
         if doubtful:  # or many slow proofs would count as a break, and never end
             self._answered_at.update(dict.fromkeys(self._asking, trio.current_time()))
 
-    async def _fetch_one(self, copy: PartitionCopy, placed: Placed, by_id: bool, offset: int) -> FetchResponse:
+    async def _fetch_one(
+        self, copy: PartitionCopy, placed: Placed, by_id: bool, offset: int, *, is_committed: bool = False
+    ) -> FetchResponse:
         """The batch with this offset, outside the session."""
         cluster, wanted = self._shared.cluster, Wanted(offset, placed.leader_epoch)
         request = _request(FetchPlan(0, -1, {placed.key: wanted}), {placed.key: (copy, wanted)}, 1, _WAIT_MS)
+        request.isolation_level = int(is_committed)
         connection = await cluster.to(self.node, purpose=self._purpose)
         connection.lend(None)
         return await cluster.request(connection, request, FetchResponse, None if by_id else LAST_VERSION_WITH_NAMES)
@@ -232,7 +236,7 @@ class Lane:
         self._shared.throttle.received(sum(len(records) for _, records in offers), trio.current_time())
         self._note_answer(by_id=by_id)
         await self._prove({copy: data for copy, data in answers.items() if copy in self._asking}, by_id=by_id)
-        await self._store(offers)
+        await self._store(offers, by_id)
         self._is_behind, self._confirmed = False, set()
         for copy, _ in asked.values():
             answer = answers.get(copy)
@@ -256,16 +260,31 @@ class Lane:
             return False
         return True
 
-    async def _store(self, offers: list[tuple[PartitionCopy, memoryview]]) -> None:
+    async def _store(self, offers: list[tuple[PartitionCopy, memoryview]], by_id: bool) -> None:
         deadline = trio.current_time() + _EPOCH_PATIENCE
-        while offers := [(copy, rest) for copy, records in offers if (rest := await self._offer(copy, records))]:
+        while offers := [(copy, rest) for copy, records in offers if (rest := await self._offer(copy, records, by_id))]:
             if trio.current_time() >= deadline:
                 return
             await trio.sleep(_LOOK_SECONDS)
 
-    async def _offer(self, copy: PartitionCopy, records: memoryview) -> memoryview | None:
+    async def _take(self, copy: PartitionCopy, records: memoryview, by_id: bool) -> int:
+        """Like `copy.take`, with answers to its questions. If the source gives none, the records are fetched again."""
+        while not (size := copy.take(records)) and (question := copy.question) is not None:
+            offset = max(question.first_offset, copy.source_start)
+            response = await self._fetch_one(copy, self.copies[copy], by_id, offset, is_committed=True)
+            while is_over_quota(response) and copy in self._asking:  # the connection keeps the pause
+                response = await self._fetch_one(copy, self.copies[copy], by_id, offset, is_committed=True)
+            data = next((data for topic in response.responses for data in topic.partitions), None)
+            if data is None or data.error_code == ErrorCode.OFFSET_OUT_OF_RANGE or not self._agrees(copy, data):
+                break
+            if (agrees := outcomes.agrees(question, offset, data)) is None:
+                break
+            copy.answered(question, agrees=agrees)
+        return size
+
+    async def _offer(self, copy: PartitionCopy, records: memoryview, by_id: bool) -> memoryview | None:
         """Returns the records that wait for their epochs."""
-        while copy in self._asking and (size := copy.take(records)):
+        while copy in self._asking and (size := await self._take(copy, records, by_id)):
             self._shared.count(size)
             self.copies[copy] = self.copies.pop(copy)  # without a session, a source serves partitions in this order
             records = records[size:]

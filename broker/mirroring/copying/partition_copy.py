@@ -21,7 +21,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from barnabas.broker.mirroring.copying import batches, sealing, source_epochs
+from barnabas.broker.mirroring.copying import batches, outcomes, sealing, source_epochs
 from barnabas.broker.mirroring.copying.batches import CannotCopy
 from barnabas.broker.mirroring.copying.lag import Lag
 from barnabas.broker.partitions.leader import LeaderRole
@@ -77,6 +77,9 @@ class PartitionCopy:
         self.lag: Final = Lag(manager.clock())
         self.problem = ""
         """Why the source gives no records now."""
+        self.question: outcomes.Outcome | None = None
+        """What the source must confirm before `take` goes on."""
+        self._confirmed: Final[set[outcomes.Outcome]] = set()
         self._role: Final = role
         self._manager: Final = manager
         self._send_report: Final = send_report
@@ -122,6 +125,10 @@ class PartitionCopy:
     @property
     def end_offset(self) -> int:
         return self.partition.log.log_end_offset
+
+    @property
+    def source_start(self) -> int:
+        return self._source_start
 
     @property
     def last_source_epoch(self) -> int | None:
@@ -307,10 +314,11 @@ class PartitionCopy:
     def take(self, records: memoryview) -> int:
         """Store some of the first batches, which were fetched at the log's end. Returns their size.
 
-        If that is 0, it takes nothing more of these records, unless it `awaits_epochs`.
+        If that is 0, it takes nothing more of these records, unless it `awaits_epochs` or has a `question`.
         """
         replica_log, manager = self.partition.log, self._manager
         end, now = replica_log.log_end_offset, manager.clock()
+        self.question = None
         if not self.is_copying or self.awaits_epochs:
             return 0
         try:
@@ -323,6 +331,8 @@ class PartitionCopy:
                 return 0
             if replica_log.config.compact:
                 self._check_cleaned(taken)
+            elif self._has_question(taken):
+                return 0
         except CannotCopy as error:
             self.stop(error.reason, error.offset, str(error))
             return 0
@@ -340,7 +350,25 @@ class PartitionCopy:
         self._note_appended(taken, size)
         return size
 
+    def _has_question(self, taken: list[RecordBatch]) -> bool:
+        doubtful = outcomes.across_epochs(taken, self.partition.log.producers, self.record.source_epochs)
+        self.question = next((each for each in doubtful if each not in self._confirmed), None)
+        return self.question is not None
+
+    def answered(self, question: outcomes.Outcome, *, agrees: bool) -> None:
+        """The source has said how that transaction ended."""
+        if agrees:
+            self._confirmed.add(question)
+            return
+        detail = (
+            f"the source has lost the marker of the transaction at {question.first_offset}, and its producer's next"
+            " marker has the opposite outcome. Delete the copy, and copy the topic again once the source has no"
+            f" records before {self.end_offset}"
+        )
+        self.stop(StopReason.UNREADABLE, self.end_offset, detail)
+
     def _note_appended(self, taken: list[RecordBatch], size: int) -> None:
+        self._confirmed.clear()
         self._last_timestamp = taken[-1].max_timestamp
         if self._role.high_watermark < self.end_offset:
             self._unreplicated = self._unreplicated or deque()

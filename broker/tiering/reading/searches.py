@@ -13,6 +13,7 @@ import trio
 
 from barnabas.broker.partitions.remote_logs import LeaderHas, RemoteState
 from barnabas.broker.tiering.continuing import producers_at
+from barnabas.broker.tiering.local_retention import LastCopy, first_last_copy
 from barnabas.broker.tiering.reading.catalog import serving
 from barnabas.broker.tiering.reading.ranges import in_whole_blocks
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -150,6 +151,8 @@ class Searches:
             epochs = between(history.epochs, history.start, end)
             if epochs and await leader_has(epochs[-1][0], end):
                 async with self._at_once:
+                    if missing := await first_last_copy(remote, history, end):
+                        raise WireError(ErrorCode.KAFKA_STORAGE_ERROR, str(LastCopy(remote, *missing)))
                     return RemoteState(
                         history.start, end, epochs, (await producers_at(remote, history, end)).to_snapshot()
                     )

@@ -5,6 +5,8 @@ from unittest import mock
 
 import pytest
 
+from barnabas.broker.mirroring.copying import batches
+from barnabas.broker.tiering.continuing import Continuation
 from barnabas.client.admin import TOPIC, Admin
 from barnabas.client.producer import Producer
 from barnabas.metadata.mirror_records import StopReason
@@ -12,8 +14,9 @@ from barnabas.operations.tier import restore
 from barnabas.operations.tier.planning import plan_restore
 from barnabas.operations.tier.verify import verify_bucket
 from barnabas.protocol.mirror_actions import TopicAction
+from barnabas.storage.bucket.errors import Unavailable
 from tests.simulation.mirror.sites import PATIENCE, play, until_copied
-from tests.simulation.mirror.test_copies import PLACE, linked, stop_of, values, write
+from tests.simulation.mirror.test_copies import PLACE, linked, restart, stop_of, values, write
 from tests.simulation.scripted.script import until
 from tests.simulation.world.bucket import URL
 from tests.simulation.world.cluster import START_MS
@@ -90,12 +93,58 @@ def test_a_transaction_across_a_cut_ends_as_at_the_new_site(brokers, is_cut_remo
     play(1, script, brokers=brokers, settings=SETTINGS)
 
 
+def one_failed_download():
+    download, failures = Continuation._download, [Unavailable(URL, "a segment", "the store is down")]
+
+    async def fail_once(*arguments):
+        if failures:
+            raise failures.pop()
+        await download(*arguments)
+
+    return mock.patch.object(Continuation, "_download", fail_once)
+
+
+@pytest.mark.parametrize(
+    ("has_marker", "trouble"), [(False, nullcontext), (True, nullcontext), (True, one_failed_download)]
+)
+def test_a_transaction_across_a_cut_ends_as_at_the_new_site_under_the_next_leader(has_marker, trouble):
+    async def script(old, new):
+        await linked(old, new, b"a", **TIERED)
+        async with old.client() as client, Producer(client, transactional_id="p") as producer, producer.transaction():
+            await producer.send("t", b"first", timestamp=START_MS)
+            roll(old)
+            await write(old, b"b")
+            await until(lambda: new.leader(*PLACE).high_watermark == 3, PATIENCE, "the copy is behind")
+            await new.make_writable(TopicAction.FAIL_OVER, ["t"])
+        await offloaded(old)
+        await old.link_to(new)
+        await old.alter_link(paused=int(not has_marker))
+        await old.order(TopicAction.ADOPT, {"t": {0: 3}})
+        end = 5 if has_marker else 3
+        await until(lambda: old.is_settled(*PLACE) and old.leader(*PLACE).high_watermark == end, PATIENCE, "no cut")
+        node = old.cluster.brokers[old.leader(*PLACE).broker_id - 1]
+        with trouble():
+            await node.stop()
+            node.start()
+            await old.alter_link(paused=0)
+            await until_copied(new, old, ["t"])
+        assert await values(old) == {0: b"a", 2: b"b"}
+        await offload_all(old)
+        assert await values(old) == {0: b"a", 2: b"b"}
+        await verify(old)
+
+    play(1, script, brokers=3, settings=SETTINGS)
+
+
 async def _left_open(bucket, folder, log):
     return log, {}
 
 
-@pytest.mark.parametrize(("commits", "has_markers"), [(True, True), (False, True), (False, False)])
-def test_the_copy_of_a_restored_topic_shows_the_same_records_or_stops(commits, has_markers):
+@pytest.mark.parametrize(
+    ("commits", "has_markers", "sees_leap"),
+    [(True, True, True), (False, True, True), (False, False, True), (False, False, False), (True, False, False)],
+)
+def test_the_copy_of_a_restored_topic_shows_the_same_records_or_stops(commits, has_markers, sees_leap):
     async def script(source, target):
         await source.create("lost", **TIERED)
         async with source.client() as client, Producer(client, transactional_id="p") as producer:
@@ -108,8 +157,9 @@ def test_the_copy_of_a_restored_topic_shows_the_same_records_or_stops(commits, h
             plans = await plan_restore(Admin(client), bucket, {"lost": "t"}, now_ms=START_MS)
             with nullcontext() if has_markers else mock.patch.object(restore, "closed", _left_open):
                 await restore.execute_restore(Admin(client), bucket, plans)
-            async with producer.transaction():
-                await producer.send("t", b"new", timestamp=START_MS)
+            await producer.begin_transaction()
+            await producer.send("t", b"new", timestamp=START_MS)
+            await (producer.abort_transaction() if commits and not has_markers else producer.commit_transaction())
         await verify(source)
         await target.link_to(source)
         await until(lambda: target.topic("t"), PATIENCE, "there is no copy")
@@ -118,5 +168,25 @@ def test_the_copy_of_a_restored_topic_shows_the_same_records_or_stops(commits, h
             assert await values(target) == await values(source) == ({0: b"cut", 2: b"new"} if commits else {2: b"new"})
         else:
             assert await stop_of(target) == (StopReason.UNREADABLE, 1)
+            assert await values(target) == {}
+
+    with nullcontext() if sees_leap else mock.patch.object(batches, "check_restored"):
+        play(1, script, settings=SETTINGS)
+
+
+@pytest.mark.parametrize("commits", [False, True])
+def test_a_transaction_may_outlast_the_leader_of_its_source(commits):
+    async def script(source, target):
+        await linked(source, target, b"a", **TIERED)
+        async with source.client() as client, Producer(client, transactional_id="p") as producer:
+            await producer.begin_transaction()
+            await producer.send("t", b"b", timestamp=START_MS)
+            await target.alter_link(paused=1)
+            await restart(source)
+            await (producer.commit_transaction() if commits else producer.abort_transaction())
+        await offload_all(source)
+        await target.alter_link(paused=0)
+        await until_copied(source, target, ["t"])
+        assert await values(target) == ({0: b"a", 1: b"b"} if commits else {0: b"a"})
 
     play(1, script, settings=SETTINGS)

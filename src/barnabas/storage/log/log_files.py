@@ -47,6 +47,7 @@ class LogFiles:
         "producers",
         "recovery_notes",
         "recovery_point",
+        "short_end",
         "snapshots",
         "topic",
         "topic_id",
@@ -105,6 +106,8 @@ class LogFiles:
         """Descriptions of the repairs that were made when the log was opened."""
         self.doubtful_end: int | None = None
         """Its end when it was opened, if it was empty or shorter than it had been. Files may have been removed."""
+        self.short_end: int | None = None
+        """The `doubtful_end`, if the log is known to have been longer."""
         self.on_rewind: Callable[[], None] | None = None
         """Called when the recovery point or the log's start went back, because checkpoints may have higher values."""
 
@@ -135,6 +138,8 @@ class LogFiles:
     def certain_start(self) -> int:
         """The records before it were given up. It is below the start if only a lack of segments may have moved that."""
         start = self.log_start_offset
+        if self.local_starts and self.local_starts.offsets[-1] < start:
+            return start  # recovery never moves the start of such a log, so 83a94840 has ordered it without a file
         return min(start, self.ordered_start.offset) if start == self._segments[0].base_offset else start
 
     @property

@@ -38,6 +38,7 @@ from barnabas.storage.segments.segment import (
 from barnabas.storage.segments.segment_list import SegmentList
 
 _INDEX_SUFFIXES: Final = (INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX)
+_SHORT_END: Final = "short-end-"
 
 
 def open_log(
@@ -74,6 +75,7 @@ class _Opening:
         self.snapshots = ProducerSnapshots(disk, directory)
         self.local_starts = LocalStarts(disk, directory)
         self.ordered_start = 0
+        self.short_ends: list[str] = []
         self.epochs = LeaderEpochs()
         self.topic_id = ZERO_UUID
 
@@ -122,13 +124,26 @@ class _Opening:
         )
         log.recovery_notes = self.notes
         log.ordered_start.offset = self.ordered_start
-        log.doubtful_end = end_offset if end_offset == log_start_offset or end_offset < recovery_point else None
+        log.short_end = self._short_end(end_offset, recovery_point)
+        log.doubtful_end = end_offset if end_offset == log_start_offset else log.short_end
         if not clean and self.topic_id != ZERO_UUID:
             # The process that wrote it may have died before it was durable, and it must not be older than the records.
             log.sync_with_next_flush(f"{self.directory}/{PARTITION_METADATA}")
         if producers is None:
             log.producers = load_producers(self.snapshots, self.segments, end_offset, self.notes)
         return log
+
+    def _short_end(self, end_offset: int, recovery_point: int) -> int | None:
+        """The next checkpoint forgets that the log was longer. An empty file remembers it until the log grows."""
+        own = f"{_SHORT_END}{end_offset}"
+        is_short = end_offset < recovery_point or own in self.short_ends
+        if is_short:
+            self.disk.open(f"{self.directory}/{own}", create=True)
+            self.disk.fsync_directory(self.directory)
+        for name in self.short_ends:
+            if name != own:
+                self.disk.remove(f"{self.directory}/{name}")
+        return end_offset if is_short else None
 
     def _read_folder(self) -> None:
         """Find the segments and snapshots. Remove the files of an interrupted deletion or compaction."""
@@ -152,6 +167,7 @@ class _Opening:
         starts = (int(name[:20]) for name in sizes if _is_numbered(name, LOCAL_START_SUFFIX))
         self.local_starts = LocalStarts(self.disk, self.directory, starts)
         self.ordered_start = ordered_start_in(sizes)
+        self.short_ends = [name for name in sizes if name.startswith(_SHORT_END)]
         self._remove_what_left(bases)
         # Empty segments in the middle are left by failed rolls. The log starts with the first segment, even if it is
         # empty: Kafka's cleaner or a crash may have emptied it, and then the later segments cannot be used without it.

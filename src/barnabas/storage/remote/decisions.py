@@ -175,7 +175,7 @@ def _started_at(head: Head, start: int) -> Head:
 def emptied(head: Head) -> Head:
     """Nothing is retained, because the topic is no longer tiered."""
     head = _started_at(head, max(each.end for each in (head.log, *head.set_aside)))
-    return replace(head, log=replace(head.log, restored_end=0))
+    return replace(head, log=replace(head.log, restored_end=0), reopened_from=msgspec.UNSET)
 
 
 def without_expired_lineages(head: Head, oldest_timestamp: int) -> Head:

@@ -93,3 +93,5 @@ class Head(msgspec.Struct, frozen=True):
     """The highest start that any lineage has had. No head has given up a record above it."""
     restored_from: str = ""
     """The folder that a restore has copied these objects from."""
+    reopened_from: int | msgspec.UnsetType = msgspec.UNSET
+    """A leader is taking the records from here on back to its disk, because their indexes may have wrong outcomes."""
