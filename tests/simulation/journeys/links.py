@@ -89,8 +89,9 @@ async def promote(journey):
     """It names no loss, so the promise stays whole. The queue may move before its dead-letter topic."""
     home, copy = journey.home, journey.copy
 
-    has_read_there = copy in journey.homes
-    options = {"quiet": 0.5, "wait": 10, "moved": journey.apps.groups if has_read_there else ()}
+    # A group is rightly further at the copy if it has read there, or if the source has lost its offsets.
+    may_be_further = copy in journey.homes or "diverged" in journey.true_stops
+    options = {"quiet": 0.5, "wait": 10, "moved": journey.apps.groups if may_be_further else ()}
 
     async def run(*topics):
         await journey.command(
