@@ -92,7 +92,7 @@ MUTANTS: Final = (
     _mirror_bug(
         "a promotion does not wait for the source's end",
         wrapped(PartitionCopy, "heed", _ends_at_once),
-        3,
+        12,
         "promote",
         promise="has lost .* records",
     ),

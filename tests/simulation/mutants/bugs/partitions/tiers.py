@@ -94,7 +94,7 @@ MUTANTS: Final = (
         rivals.clean_up,
         wrapped(SimulatedBucket, "put_file", _ignore_failure),
         promise="the head lists .*, which does not exist",
-        seed=4,
+        seed=10,
     ),
     _bug(
         "a segment goes to the bucket while a transaction in it is open",
@@ -166,6 +166,7 @@ MUTANTS: Final = (
         power.cut_power_at_every_change,
         Patch(local_retention, "synced", _at_once),
         promise="after a power cut, .* does not know the epoch",
+        seed=2,
     ),
     _bug(
         "no file says that the bucket has a log's first segments",
