@@ -130,7 +130,7 @@ def test_embedded_leaves_a_configured_structlog_alone() -> None:
 def test_imports_no_more_than_an_event_needs(said: str, imported: str) -> None:
     """structlog, and rich through it, take longer to import than most of a node."""
     script = (
-        "import sys\nfrom barnabas.server import logging\nfrom barnabas.runtime.settings.settings import Settings\n"
+        "import sys\nfrom barnabas.runtime import logging\nfrom barnabas.runtime.settings.settings import Settings\n"
         f"log = logging.get_logger('x'); {said}; print('structlog' in sys.modules, 'rich' in sys.modules)"
     )
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)

@@ -53,10 +53,11 @@ def test_keys_are_read_and_never_shown():
     assert not [given for given in settings.unread() if given.name.startswith(PREFIX)]
 
 
-def test_every_option_has_a_setting_and_only_places_are_public():
+def test_every_option_has_a_setting_and_no_credential_is_public():
     assert {PREFIX + name for name in location.OPTION_NAMES} <= node_definitions().keys()
     public = [name for name in location.OPTION_NAMES if not is_secret(PREFIX + name)]
-    assert public == ["account.name", "endpoint", "metadata.endpoint", "region"]
+    places = {"account.name", "endpoint", "metadata.endpoint", "region"}
+    assert set(public) == places | {"addressing.style", "checksum", "encryption", "kms.key.id"}
 
 
 @pytest.mark.parametrize(

@@ -190,6 +190,9 @@ def a_transaction_that_took_too_long(talk: Talk, version: int) -> None:
     transactor.produce(newest, topic, b"b", sequence=1)
     look(talk, topic)
     transactor.init(version, of=of)
+    talk.wait_until(
+        lambda: "Prepare" not in talk.quietly(describe, 0, transactor.broker).transaction_states[0].transaction_state
+    )
     transactor.init(version, of=of)
 
 

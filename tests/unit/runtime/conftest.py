@@ -1,0 +1,2 @@
+from tests.unit.server.conftest import events as events
+from tests.unit.server.conftest import harness as harness
