@@ -162,7 +162,9 @@ class PartitionInvariants:
         for key, epoch in list(self._unclean.pending.items()):
             replica = replicas_of(node).by_id.get(key[0], {}).get(key[1])
             leads = replica is not None and replica.leader is not None and replica.leader_epoch >= epoch
-            if leads and not _is_out(node, replica) and not getattr(replica, "awaits_bucket", False):
+            if leads and getattr(replica, "awaits_bucket", False):
+                self._unclean.waits(key, node.id, {each.id for each in self._cluster.brokers})
+            elif leads and not _is_out(node, replica):
                 with node.sound_disks():
                     self._go_on_from(node, replica)
 

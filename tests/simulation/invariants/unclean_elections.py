@@ -89,6 +89,10 @@ class UncleanElections:
         elif after.key in self._joined and after.key not in self.pending:
             self._joined[after.key].update(after.isr)
 
+    def waits(self, key: Key, broker_id: int, brokers: set[int]) -> None:
+        """The elected leader serves nothing until it has asked the bucket. Its log counts again once it has settled."""
+        self._joined.setdefault(key, brokers).discard(broker_id)
+
     def settled(self, replica: Any, broker_id: int, offset: int) -> None:
         """The elected leader leads, and has what is committed up to `offset`."""
         del self.pending[replica.key]
