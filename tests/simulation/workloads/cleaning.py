@@ -374,7 +374,7 @@ class Cleaning:
         retention = int(self._load.keyed["delete.retention.ms"]) / 1000
 
         def wrong(records: Sequence[Any], end: int) -> list[str]:
-            if self._expects_nothing or losses != self._world.history.losses:
+            if self._expects_nothing or losses != self._world.history.losses or self._has_deposed_leader(client):
                 return []
             return self.history.anomalies(
                 [
@@ -398,6 +398,14 @@ class Cleaning:
         ) as consumer:
             await read_table(consumer, self._place, wrong)
         self.counts["tables read"] += 1
+
+    def _has_deposed_leader(self, client: ClientCluster) -> bool:
+        """A leader that has not heard of its successor shows the end that it had."""
+        running = [node for node in self._world.cluster.brokers if node.handle is not None]
+        epochs = [
+            it.leader_epoch for node in running for it in replicas_of(node) if (it.topic, it.index) == self._place
+        ]
+        return 0 <= client.view.leader_epoch(*self._place) < max(epochs, default=0)
 
     # In the end
 
