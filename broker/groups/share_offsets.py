@@ -213,7 +213,7 @@ async def _decided(shard: Shard[GroupCoordinator], decide: Callable[[ShareGroups
 
     answer: T | WireError = (await _gathered([None], ask))[None]
     if isinstance(answer, WireError):
-        raise answer
+        raise WireError(answer.code, answer.message)  # the same error would form a cycle with this frame
     return answer
 
 

@@ -153,7 +153,7 @@ class Runtime(Generic[R]):
             result = decide()
             append = self._log.prepare(result.records, atomic=result.atomic) if result.records else None
         except WireError as error:
-            done(error)
+            done(error.with_traceback(None))  # its frames would hold the waiter, which may keep the error
             return
         if append is not None:
             for records, last_offset in _batches(result.records, append.ends):

@@ -148,7 +148,6 @@ def test_closed_connections_need_no_garbage_collector() -> None:
     with embedded() as bootstrap:
         gc.collect()
         gc.disable()
-        earlier = [each for each in gc.get_objects() if type(each) in (Connection, Request)]  # of other tests too
         try:
             send_mutated(partial(connected, bootstrap, "PLAINTEXT", ADMINISTRATOR), [], 300, random.Random(1))
             gc.set_debug(gc.DEBUG_SAVEALL)
@@ -157,6 +156,5 @@ def test_closed_connections_need_no_garbage_collector() -> None:
         finally:
             gc.set_debug(0)
             gc.garbage.clear()
-            earlier.clear()
             gc.enable()
     assert not found & {Connection, Request}

@@ -114,7 +114,7 @@ class ShareCoordinator:
                     self._check_exists(key)
                     records += [tombstone(key)] if key in self.states else []
         except WireError as error:
-            outcome = error
+            outcome = error.with_traceback(None)
         return Result(records, [(waiter, outcome)])
 
     def _initialize(self, call: Initialize, now_ms: int) -> list[Record]:
