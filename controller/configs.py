@@ -18,6 +18,7 @@ from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.configs import CLUSTER_DEFAULT, AlterOperation, ConfigsDelta, ResourceKey, changed_list
 from barnabas.metadata.group_configs import validate_group_configs
+from barnabas.metadata.mirror_tombstones import backdated
 from barnabas.metadata.records import ConfigRecord, MetadataRecord, ResourceType
 from barnabas.metadata.restored_topics import check_restore_change
 from barnabas.metadata.tiered_topics import (
@@ -149,9 +150,10 @@ class _Batch:
     def records(self) -> list[MetadataRecord]:
         """The records for all changes and their consequences."""
         delta = ConfigsDelta(self._state.image.configs)
+        records: list[MetadataRecord] = []
         for record in self._records:
             delta.replay(record)
-        records: list[MetadataRecord] = [*self._records]
+            records += (*backdated(self._state.image, record), record)
         if self._state.image.features.elr_enabled:
             configs = delta.apply()
             for topic_name in _min_isr_changed(self._records):

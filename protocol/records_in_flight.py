@@ -26,11 +26,14 @@ class InFlightAnswer(DescribeShareGroupOffsetsResponse, kw_only=True):
     in_flight: list[int] = msgspec.field(default_factory=list)
     letter_obstacles: list[str] = msgspec.field(default_factory=list)
     """In the same order. The text is empty for a group whose dead letters do not wait."""
+    waiting_letters: list[int] = msgspec.field(default_factory=list)
+    """In the same order: the records that are stored as waiting for their letters. Any broker knows this."""
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         *DescribeShareGroupOffsetsResponse.FIELDS,
         ("in_flight", "[]int64", _ALL, None, _ALL, _TAG, (), True, True),
         ("letter_obstacles", "[]string", _ALL, None, _ALL, _TAG + 1, (), True, True),
+        ("waiting_letters", "[]int64", _ALL, None, _ALL, _TAG + 2, (), True, True),
     )
 
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, cast
 import trio
 
 from barnabas.broker.channels.peer_channels import PeerChannels, PeerUnavailable
-from barnabas.metadata.log_cuts import AT_EPOCH_START, Cut, cuts_after, within_cuts
+from barnabas.metadata.log_cuts import Cut, cuts_after, within_cuts
 from barnabas.protocol.messages.offset_for_leader_epoch import (
     OffsetForLeaderEpochRequest,
     OffsetForLeaderEpochResponse,
@@ -52,7 +52,7 @@ class CutOffsets:
         async def find(key: K, position: Position, cuts: list[Cut]) -> None:
             located: list[Cut] = []
             for epoch, given in cuts:
-                offset = await self._start_of(position.partition, epoch) if given == AT_EPOCH_START else given
+                offset = await self._start_of(position.partition, epoch + given + 1) if given < 0 else given
                 if offset is None:
                     return
                 located.append((epoch, offset))

@@ -51,6 +51,7 @@ class Progress(msgspec.Struct, frozen=True):
     leader_epoch: int = 0
     lag: int = UNKNOWN_LAG
     error: WireError | None = None
+    waiting_letters: int = 0
 
 
 class ShareOffsets:
@@ -201,9 +202,9 @@ def _progress(summary: StateSummary | WireError, end: int | WireError | None) ->
     if isinstance(summary, WireError):
         return Progress() if summary.code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION else Progress(error=summary)
     if not isinstance(end, int):
-        return Progress(summary.start_offset, summary.leader_epoch, error=end)
-    lag = end - max(summary.start_offset, 0) - summary.delivery_complete_count
-    return Progress(summary.start_offset, summary.leader_epoch, max(lag, 0))  # a start may be set beyond the end
+        return Progress(summary.start_offset, summary.leader_epoch, error=end, waiting_letters=summary.waiting_letters)
+    lag = end - max(summary.start_offset, 0) - summary.delivery_complete_count  # a start may be set beyond the end
+    return Progress(summary.start_offset, summary.leader_epoch, max(lag, 0), waiting_letters=summary.waiting_letters)
 
 
 async def _decided(shard: Shard[GroupCoordinator], decide: Callable[[ShareGroups, Draft], T]) -> T:

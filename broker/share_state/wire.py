@@ -128,7 +128,13 @@ def _outcome(kind: type[Call], entry: Any) -> Outcome:
     if kind is Read:
         return ShareState(entry.state_epoch, entry.start_offset, _batches(entry.state_batches))
     if kind is Summarize:
-        return StateSummary(entry.state_epoch, entry.leader_epoch, entry.start_offset, entry.delivery_complete_count)
+        return StateSummary(
+            entry.state_epoch,
+            entry.leader_epoch,
+            entry.start_offset,
+            entry.delivery_complete_count,
+            entry.waiting_letters,
+        )
     return None
 
 

@@ -11,7 +11,7 @@ from barnabas.broker.shares.dead_letters import DeadLetters
 from barnabas.broker.shares.ledger import Rules
 from barnabas.broker.shares.sessions import Member, PartitionKey, Session, Sessions, Wanted
 from barnabas.broker.shares.share_partition import SharePartition
-from barnabas.metadata.log_cuts import AT_EPOCH_START, Cut
+from barnabas.metadata.log_cuts import Cut
 from barnabas.metadata.share_settings import ShareGroupSettings, ShareSettings
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.share_state.values import ShareKey
@@ -65,7 +65,7 @@ class Shares:
         """The cuts of a partition that this broker leads, with their offsets."""
         state = self.image().topics.partition(*partition.key)
         return tuple(
-            (epoch, partition.log.end_offset_for_epoch(epoch - 1)[1] if offset == AT_EPOCH_START else offset)
+            (epoch, partition.log.end_offset_for_epoch(epoch + offset)[1] if offset < 0 else offset)
             for epoch, offset in (() if state is None else state.cuts)
             if epoch <= partition.leader_epoch
         )

@@ -46,9 +46,9 @@ class ShareDelivery:
         return 0 if share is None or share.ledger is None else share.ledger.locked
 
     def letter_obstacle(self, key: ShareKey) -> str | None:
-        """Why this partition's dead letters wait, if they do and this broker leads it."""
+        """Why this partition's dead letters wait, given that it has some and this broker leads it."""
         if self._shares is None or (share := self._shares.partitions.get(key)) is None:
-            return None
+            return "the partition's leader has changed, and writes the waiting letters only once a worker runs"
         return self._shares.dead_letters.obstacles.get(share)
 
     def _add_metrics(self, metrics: Metrics) -> None:

@@ -20,7 +20,7 @@ from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.acls import record_of
 from barnabas.metadata.configs import AlterOperation
-from barnabas.metadata.mirror_records import MirrorLinkRecord, MirrorState, MirrorTopicRecord
+from barnabas.metadata.mirror_records import MirrorLinkRecord, MirrorPartitionRecord, MirrorState, MirrorTopicRecord
 from barnabas.metadata.mirrors import acl_prefix
 from barnabas.metadata.records import MetadataRecord, RemoveAccessControlEntryRecord, ResourceType
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
@@ -63,7 +63,7 @@ def handle_update_mirror_link(
             )
         except WireError as error:
             answer.error_code, answer.error_message = error.code, error.message
-    check_count(records)
+    check_count([each for each in records if not isinstance(each, MirrorPartitionRecord)])
     return Result(records, response)
 
 

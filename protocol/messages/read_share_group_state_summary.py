@@ -70,6 +70,7 @@ class ReadShareGroupStateSummaryResponse(ResponseMessage, kw_only=True):
         leader_epoch: int = 0
         start_offset: int = 0
         delivery_complete_count: int = -1
+        waiting_letters: int = 0
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -79,6 +80,7 @@ class ReadShareGroupStateSummaryResponse(ResponseMessage, kw_only=True):
             ("leader_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("start_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
             ("delivery_complete_count", "int32", (1, 32767), None, None, -1, -1, True, True),
+            ("waiting_letters", "int64", (0, 32767), None, (0, 32767), 10000, 0, True, True),
         )
 
     class ReadStateSummaryResult(Struct, kw_only=True):

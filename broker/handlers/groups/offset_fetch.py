@@ -70,7 +70,7 @@ class OffsetFetchHandler:
 
         def reply(answer: _Group) -> None:
             if older:
-                self._spawn(self._heed_cuts, answer, older, waiter, require_stable or group.topics is not None)
+                self._spawn(self._heed_cuts, answer, older, waiter, require_stable, group.topics is not None)
             else:
                 waiter.reply(answer)
 
@@ -78,7 +78,12 @@ class OffsetFetchHandler:
         submit(self._coordinators, group.group_id, decide, stored)
 
     async def _heed_cuts(
-        self, answer: _Group, older: dict[tuple[str, int], tuple[PartitionImage, int]], waiter: Waiter, is_reader: bool
+        self,
+        answer: _Group,
+        older: dict[tuple[str, int], tuple[PartitionImage, int]],
+        waiter: Waiter,
+        require_stable: bool,
+        is_reader: bool,
     ) -> None:
         """While a cut is unknown, a reader must ask again, unless the offset has an epoch by which it can find out."""
         entries = {
@@ -96,7 +101,11 @@ class OffsetFetchHandler:
         for place, entry in entries.items():
             if place in left and left[place] < entry.committed_offset:
                 entry.committed_offset, entry.committed_leader_epoch = left[place], -1
-            elif place not in left and is_reader and entry.committed_leader_epoch < 0:
+            elif place in left or entry.committed_leader_epoch >= 0:
+                continue
+            elif require_stable:  # librdkafka before 2.0 asks again after this error, but not after the next
+                entry.committed_offset, entry.error_code = -1, ErrorCode.UNSTABLE_OFFSET_COMMIT
+            elif is_reader:
                 waiter.fail(WireError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS))
                 return
         waiter.reply(answer)

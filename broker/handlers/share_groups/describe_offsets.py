@@ -46,11 +46,17 @@ class DescribeShareGroupOffsetsHandler:
 
     async def handle(self, request: Request[DescribeShareGroupOffsetsRequest]) -> None:
         """The groups are answered in the order of the request."""
-        groups = [await self._group(group) for group in request.body.groups]
-        keys = [self._keys(group) for group in request.body.groups]
-        in_flight = [sum(map(self._delivery.in_flight, each)) for each in keys]
-        obstacles = [min(filter(None, map(self._delivery.letter_obstacle, each)), default="") for each in keys]
-        request.reply(InFlightAnswer(groups=groups, in_flight=in_flight, letter_obstacles=obstacles))
+        answer = InFlightAnswer()
+        for asked in request.body.groups:
+            group, progress = await self._group(asked)
+            keys = self._keys(asked)
+            waiting = {key: each.waiting_letters for key, each in progress.items() if each.waiting_letters}
+            obstacles = map(self._delivery.letter_obstacle, keys & waiting.keys())
+            answer.groups.append(group)
+            answer.in_flight.append(sum(map(self._delivery.in_flight, keys)))
+            answer.letter_obstacles.append(min(filter(None, obstacles), default=""))
+            answer.waiting_letters.append(sum(waiting.values()))
+        request.reply(answer)
 
     def _keys(self, asked: _AskedGroup) -> set[ShareKey]:
         ids = self._image().topics.ids
@@ -60,20 +66,20 @@ class DescribeShareGroupOffsetsHandler:
             for index in topic.partitions
         }
 
-    async def _group(self, asked: _AskedGroup) -> _Group:
+    async def _group(self, asked: _AskedGroup) -> tuple[_Group, Mapping[ShareKey, Progress]]:
         try:
             check_enabled(self._image())
             topics = await self._all_topics(asked.group_id) if asked.topics is None else asked.topics
         except WireError as error:
-            return _Group(
-                group_id=asked.group_id, error_code=error.code, error_message=error.message or error.code.text
-            )
+            message = error.message or error.code.text
+            return _Group(group_id=asked.group_id, error_code=error.code, error_message=message), {}
         ids = self._image().topics.ids
         with_ids = [(topic, ids.get(topic.topic_name, ZERO_UUID)) for topic in topics]
         progress = await self._offsets.progress(
             ShareKey(asked.group_id, topic_id, index) for topic, topic_id in with_ids for index in topic.partitions
         )
-        return _Group(group_id=asked.group_id, topics=[_topic(asked.group_id, *each, progress) for each in with_ids])
+        described = [_topic(asked.group_id, *each, progress) for each in with_ids]
+        return _Group(group_id=asked.group_id, topics=described), progress
 
     async def _all_topics(self, group_id: str) -> list[_AskedTopic]:
         places = await self._offsets.decide(group_id, lambda share, _: share.initialized(group_id))

@@ -174,6 +174,8 @@ class PartitionCopy:
     def heed(self, topic: MirrorTopicRecord, record: MirrorPartitionRecord) -> None:
         """The metadata may have changed."""
         if record.version != self.record.version:
+            if record.caught_up_ms != (self.report or self.record).caught_up_ms:  # the controller has backdated it
+                self._caught_up_ms = record.caught_up_ms
             self.report = None
         if topic.state == MirrorState.COPYING and self._has_source_end:  # the promotion was called off
             self._has_source_end, self.report = False, None
@@ -391,7 +393,8 @@ class PartitionCopy:
     def _note_caught_up(self) -> None:
         self._caught_up_ms = self._manager.wall_clock_ms()
         pause = max(self.partition.log.config.delete_retention_ms // 4, _SHORTEST_REPORT_MS)
-        if self.report is None and self._caught_up_ms - self.record.caught_up_ms > pause:
+        reported = self.record.caught_up_ms
+        if self.report is None and (reported <= 0 or self._caught_up_ms - reported > pause):
             self._submit(replace(self.record, caught_up_ms=self._caught_up_ms))
 
     def _date_the_end(self, coming: RecordBatch) -> None:
@@ -407,7 +410,7 @@ class PartitionCopy:
         replica_log, now_ms = self.partition.log, self._manager.wall_clock_ms()
         if replica_log.log_start_offset == self.end_offset:
             self._note_caught_up()
-        is_late = now_ms - self._caught_up_ms > replica_log.config.delete_retention_ms
+        is_late = not self._caught_up_ms or now_ms - self._caught_up_ms > replica_log.config.delete_retention_ms
         if is_late and batches.has_gaps(taken, self.end_offset):
             detail = (
                 "the copy was behind for longer than delete.retention.ms, so the source's cleaner may have removed"

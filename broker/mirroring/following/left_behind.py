@@ -3,19 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from typing import Final
 
 from barnabas.broker.mirroring.following.positions import Positions
 from barnabas.client.admin.groups import list_groups
 from barnabas.client.admin.one_by_one import for_each
 from barnabas.client.cluster import Cluster
-from barnabas.client.errors import ClientError, check
+from barnabas.client.errors import BrokerError, ClientError, check
 from barnabas.client.offsets import Place
 from barnabas.protocol.acls import AclOperation
+from barnabas.protocol.api_keys import ApiKey
+from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
 from barnabas.protocol.messages.describe_mirror_links import DescribeMirrorLinksResponse
+from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
 from barnabas.server.mirror_selection import Selection
 
 Reader = DescribeMirrorLinksResponse.Reader
+_METADATA_WITH_RIGHTS: Final = 8
 
 
 async def left_behind(source: Cluster, selection: Selection, places: Collection[Place]) -> list[Reader]:
@@ -37,13 +42,29 @@ async def left_behind(source: Cluster, selection: Selection, places: Collection[
     return found
 
 
-async def _why_hidden(source: Cluster) -> str | None:
+async def _rights(source: Cluster) -> int:
+    """Kafka before 2.8 and older releases of Redpanda lack DescribeCluster, and tell this in Metadata."""
     request = DescribeClusterRequest(include_cluster_authorized_operations=True)
     try:
         response = await source.ask(request, DescribeClusterResponse)
-        check(response.error_code, "the cluster", response.error_message)
+    except BrokerError as error:
+        if error.code != ErrorCode.UNSUPPORTED_VERSION or not source.view.nodes:
+            raise
+        connection = await source.to(next(iter(source.view.nodes.values())))
+        if (connection.versions_of(ApiKey.METADATA) or (0, 0))[1] < _METADATA_WITH_RIGHTS:
+            raise
+        older = MetadataRequest(topics=[], include_cluster_authorized_operations=True)
+        answer = await source.request(connection, older, MetadataResponse, _METADATA_WITH_RIGHTS)
+        return answer.cluster_authorized_operations
+    check(response.error_code, "the cluster", response.error_message)
+    return response.cluster_authorized_operations
+
+
+async def _why_hidden(source: Cluster) -> str | None:
+    try:
+        rights = await _rights(source)
     except ClientError as error:
         return f"the source does not say whether it lists all groups ({error})"
-    if response.cluster_authorized_operations & (1 << AclOperation.DESCRIBE):
+    if rights & (1 << AclOperation.DESCRIBE):
         return None
     return "the source lists all groups only if the link's user may DESCRIBE the cluster"

@@ -14,13 +14,22 @@ Cut: TypeAlias = tuple[int, int]
 """A leader epoch, and the offset from which its log may have other records than before."""
 
 AT_EPOCH_START: Final = -1
-"""In place of the offset after an election: it is where the epoch begins, which only the leader's log knows."""
+"""In place of the offset after an election: it is where the epoch begins, which only the leader's log knows.
+
+In general, a negative offset stands for the end of the epoch that is so many before the cut's.
+"""
 _MOST: Final = 32
 
 
 def with_cut(cuts: tuple[Cut, ...], epoch: int, offset: int = AT_EPOCH_START) -> tuple[Cut, ...]:
-    """A partition's latest cuts, with one more."""
-    return cuts if (epoch, offset) in cuts else (*cuts, (epoch, offset))[-_MOST:]
+    """A partition's cuts, with one more. If they are too many, two old ones become one that cuts as deep as both."""
+    cuts = cuts if (epoch, offset) in cuts else (*cuts, (epoch, offset))
+    if len(cuts) <= _MOST:
+        return cuts
+    pair = max([cut for cut in cuts if cut[1] < 0], [cut for cut in cuts if cut[1] >= 0], key=len)[:2]
+    last = max(at for at, _ in pair)
+    deepest = min(where + at - last if where < 0 else where for at, where in pair)
+    return ((last, deepest), *(cut for cut in cuts if cut not in pair))
 
 
 def cuts_after(cuts: Iterable[Cut], epoch: int) -> list[Cut]:

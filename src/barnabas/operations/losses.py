@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
-from barnabas.client.admin import Admin, ListedOffset, TopicDescription
+from barnabas.client.admin import Admin, BrokerDisks, ListedOffset, TopicDescription
 from barnabas.client.errors import BrokerError
 from barnabas.client.metadata import NO_LEADER, PartitionView
 from barnabas.client.offsets import Place
@@ -36,6 +36,31 @@ async def broker_losses(admin: Admin, broker: int, *, is_active: bool) -> list[s
 
 def _has_other_copy(partition: PartitionView, broker: int) -> bool:
     return any(each != broker for each in partition.isr)
+
+
+async def election_losses(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> list[str]:
+    """A line for each of these partitions that has no leader, with what its replicas hold."""
+    offline = {
+        (name, index): each.replicas
+        for name, topic in (await admin.describe_topics(wanted)).items()
+        if isinstance(topic, TopicDescription)
+        for index, each in sorted(topic.partitions.items())
+        if each.leader == NO_LEADER and (not wanted[name] or index in wanted[name])
+    }
+    running = {each.node.id for each in (await admin.describe_cluster()).brokers if not each.fenced}
+    disks = await admin.describe_log_dirs(sorted(running & {broker for each in offline.values() for broker in each}))
+    held = {
+        (broker, place): f"has {counted(size, 'byte')}"
+        for broker, found in disks.items()
+        if isinstance(found, BrokerDisks)
+        for directory in found.log_directories
+        for place, size in directory.replicas.items()
+    }
+    return [
+        f"{place[0]}-{place[1]}: "
+        + "; ".join(f"broker {each} {held.get((each, place), 'shows no log, and may have more')}" for each in replicas)
+        for place, replicas in offline.items()
+    ]
 
 
 async def topic_losses(admin: Admin, names: Iterable[str]) -> list[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from numbers import Integral
@@ -105,6 +105,11 @@ async def reset_share_offsets(
     after = await offsets_of(admin, target, places, starts)
     refused = await admin.alter_share_group_offsets(group, after) if execute else {}
     return [OffsetChange(place, starts.get(place), after[place], refused.get(place)) for place in sorted(places)]
+
+
+def skipping(changes: Iterable[OffsetChange]) -> list[Place]:
+    """The partitions in which the group moves forward."""
+    return [each.place for each in changes if each.before is not None and each.after > each.before]
 
 
 async def apply_changes(

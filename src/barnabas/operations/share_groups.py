@@ -14,6 +14,7 @@ import trio
 from barnabas.client.admin import Admin, GroupListing, ShareOffset, TopicDescription
 from barnabas.client.errors import ClientError
 from barnabas.client.offsets import Place
+from barnabas.operations.wording import counted
 from barnabas.protocol.records_in_flight import InFlightAnswer, InFlightQuestion
 
 _GROUPS_AT_ONCE: Final = 8
@@ -113,6 +114,24 @@ async def _ask_leaders(
 
 async def _ask_leader(admin: Admin, leader: int, places: Mapping[str, Iterable[Place]]) -> InFlightAnswer:
     """The answer is empty if this leader does not tell."""
+    with trio.move_on_after(_LEADER_SECONDS), suppress(ClientError):
+        return await admin.cluster.ask(_question(places), InFlightAnswer, broker=leader)
+    return InFlightAnswer()
+
+
+async def letter_losses(admin: Admin, group: str, places: Iterable[Place]) -> list[str]:
+    """A line for each topic in which the group may lose dead letters if it forgets or skips these partitions."""
+    lines: list[str] = []
+    for topic, of_topic in groupby(sorted(places), key=lambda place: place[0]):
+        answer = await admin.cluster.ask(_question({group: of_topic}), InFlightAnswer)
+        if count := sum(answer.waiting_letters):
+            lines.append(f"{group} may lose {counted(count, 'dead letter')} of {topic} that it has yet to write")
+        if any(each.error_code for told in answer.groups for part in told.topics for each in part.partitions):
+            lines.append(f"{group} may have dead letters waiting in partitions of {topic} that do not answer")
+    return lines
+
+
+def _question(places: Mapping[str, Iterable[Place]]) -> InFlightQuestion:
     new = InFlightQuestion
     groups = [
         new.DescribeShareGroupOffsetsRequestGroup(
@@ -124,6 +143,4 @@ async def _ask_leader(admin: Admin, leader: int, places: Mapping[str, Iterable[P
         )
         for group, led in places.items()
     ]
-    with trio.move_on_after(_LEADER_SECONDS), suppress(ClientError):
-        return await admin.cluster.ask(new(groups=groups), InFlightAnswer, broker=leader)
-    return InFlightAnswer()
+    return new(groups=groups)

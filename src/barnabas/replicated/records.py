@@ -27,6 +27,8 @@ from barnabas.protocol.types import Buffer
 NO_PRODUCER: Final = -1
 
 _INT16: Final = Struct(">h")
+_CUT_EPOCH: Final = Struct(">i")
+"""It follows an OffsetCommitValue of version 1, which has no tagged fields. Other readers ignore such bytes."""
 _PREFIX_BYTES: Final = 2
 _KEY_VERSION: Final = 0
 _LEGACY_OFFSET_COMMIT: Final = 0
@@ -79,7 +81,10 @@ class RecordCodec:
         if record.value is None:
             return key, None
         version = written_version(record.value)
-        return key, _INT16.pack(version) + codec.encode(record.value, version)
+        value = _INT16.pack(version) + codec.encode(record.value, version)
+        if version == 1 and (cut_epoch := getattr(record.value, "cut_epoch", 0)):
+            value += _CUT_EPOCH.pack(cut_epoch)
+        return key, value
 
     def decode(
         self, key: Buffer, value: Buffer | None, producer_id: int = NO_PRODUCER, producer_epoch: int = NO_PRODUCER
@@ -98,7 +103,9 @@ class RecordCodec:
             first, last = value_class.VERSIONS
             if not first <= version <= last:
                 raise MalformedMessage(f"{value_class.NAME} of version {version}", 0, "version")
-            decoded_value = codec.decode(value_class, version, value, _PREFIX_BYTES)[0]
+            decoded_value, end = codec.decode(value_class, version, value, _PREFIX_BYTES)
+            if version == 1 and value_class.NAME == "OffsetCommitValue" and len(value) == end + _CUT_EPOCH.size:
+                [decoded_value.cut_epoch] = _CUT_EPOCH.unpack_from(value, end)
         if key_class.NAME == "LegacyOffsetCommitKey":
             decoded_key, decoded_value = _from_legacy(decoded_key, decoded_value)
         return Record(decoded_key, decoded_value, producer_id, producer_epoch)

@@ -9,6 +9,7 @@ from barnabas.broker.shares import dead_letters
 from barnabas.broker.shares.dead_letters import DeadLetters
 from barnabas.client.admin import Admin
 from barnabas.operations.doctor.diagnosis import diagnose
+from barnabas.operations.share_groups import letter_losses
 from tests.cluster.shares.queues import BROKER, TOPIC, new_queue
 from tests.support.clusters.in_process import until
 from tests.support.clusters.share_requests import ACCEPT, REJECT, RELEASE
@@ -19,6 +20,11 @@ OPT_IN = {"errors_deadletterqueue_group_enable": "true"}
 def letters(queue, name="dlq.jobs"):
     log = queue.parts().replicas.find(name, 0).log
     return [record for batch in log.read_batches(0) for record in batch.records()]
+
+
+def admin_of(queue):
+    listener = queue.cluster.brokers[1].handle.listeners[0]
+    return Admin(f"{listener.host}:{listener.port}")
 
 
 async def passed(queue, offset):
@@ -97,8 +103,7 @@ async def test_a_refused_letter_waits_and_the_doctor_says_why(tmp_path):
         await queue.cluster.create_topic("dlq.jobs", 1, 1, cleanup_policy="compact", **OPT_IN)
         await queue.configure(errors_deadletterqueue_topic_name="dlq.jobs")
         await queue.put(2)
-        listener = queue.cluster.brokers[1].handle.listeners[0]
-        async with Admin(f"{listener.host}:{listener.port}") as admin:
+        async with admin_of(queue) as admin:
 
             async def problems():
                 return [each.problem for each in (await diagnose(admin)).findings if each.check == "lost-dead-letters"]
@@ -126,6 +131,8 @@ async def test_a_letter_that_was_not_written_before_a_crash_is_written_after_it(
         await queue.cluster.create_topic("dlq.jobs", 1, 1, **OPT_IN)
         await queue.configure(errors_deadletterqueue_topic_name="dlq.jobs")
         await queue.put(1)
+        async with admin_of(queue) as admin:
+            await admin.alter_share_group_offsets("g", {("jobs", 0): 0})
         a, node = await queue.member("a"), queue.cluster.brokers[1]
         await a.fetch()
         with monkeypatch.context() as patch:
@@ -136,6 +143,10 @@ async def test_a_letter_that_was_not_written_before_a_crash_is_written_after_it(
             await queue.cluster.kill(node)
         await queue.cluster.start(node)
         await queue.cluster.wait_ready([node])
+        async with admin_of(queue) as admin:
+            [loss] = await letter_losses(admin, "g", await admin.share_group_offsets("g"))
+            assert "1 dead letter of jobs" in loss
+            assert "only once a worker runs" in str((await diagnose(admin)).findings)
         await (await queue.member("b")).fetch(min_bytes=0)
         await passed(queue, 1)
         assert [each.headers[-1][1] for each in letters(queue)] == [b"Offset rejected by client."]

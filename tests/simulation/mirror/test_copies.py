@@ -188,15 +188,19 @@ async def test_a_topic_that_is_made_again_stops_the_copy(source, target):
     assert await values(target) == {0: b"a"}
 
 
-@in_two_clusters(settings=_CLEANING)
-async def test_a_copy_that_may_have_missed_a_tombstone_stops(source, target):
-    await linked(source, target, b"a", delete_retention_ms=1000, **_COMPACTED)
+async def miss_a_tombstone(source, target):
     await target.alter_link(paused=1)
     await write(source, None, key=b"k", at=START_MS + 10)
     for number in range(1, 6):
         await write(source, b"x", key=b"other", at=START_MS + 100 * number)
         await trio.sleep(1)
     assert b"k" not in dict((await source.records(*PLACE)).values())
+
+
+@in_two_clusters(settings=_CLEANING)
+async def test_a_copy_that_may_have_missed_a_tombstone_stops(source, target):
+    await linked(source, target, b"a", delete_retention_ms=1000, **_COMPACTED)
+    await miss_a_tombstone(source, target)
     await restart(target)
     await target.alter_link(paused=0)
     assert await stop_of(target) == (StopReason.OUTRUN, 0)
@@ -204,6 +208,23 @@ async def test_a_copy_that_may_have_missed_a_tombstone_stops(source, target):
     await target.recover(*PLACE)
     await until_copied(source, target, ["t"])
     assert dict((await target.records(*PLACE)).values()) == {b"other": b"x"}
+
+
+@pytest.mark.parametrize(("retention", "restarts"), [(1_000_000, False), (2**63 - 1, True)])
+def test_a_longer_retention_hides_no_missed_tombstone(retention, restarts):
+    async def script(source, target):
+        await linked(source, target, b"a", delete_retention_ms=1000, **_COMPACTED)
+        await miss_a_tombstone(source, target)
+        for site in source, target:
+            await site.admin(lambda admin: admin.alter_configs(TOPIC, {"t": {"delete.retention.ms": str(retention)}}))
+        if restarts:
+            await restart(target)
+        await target.alter_link(paused=0)
+        assert await stop_of(target) == (StopReason.OUTRUN, 0)
+        await target.recover(*PLACE)
+        await until_copied(source, target, ["t"])
+
+    in_two_clusters(settings=_CLEANING)(script)()
 
 
 @in_two_clusters(settings=_CLEANING)

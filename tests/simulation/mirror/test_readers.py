@@ -1,14 +1,23 @@
 """Groups of every kind, when a log's end moves back and when a link ends."""
 
+from unittest import mock
+
 import pytest
 import trio
 
+from barnabas.broker.groups.cut_offsets import CutOffsets
+from barnabas.broker.mirroring.following.left_behind import left_behind
 from barnabas.client.admin import Admin
 from barnabas.client.config_kinds import GROUP
+from barnabas.client.network import connection_core
 from barnabas.client.queues.share_consumer import ShareConsumer
 from barnabas.operations.mirror import cuts, ending
 from barnabas.operations.mirror.links import Source
 from barnabas.protocol.acls import Acl
+from barnabas.protocol.api_keys import ApiKey
+from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
+from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
 from barnabas.protocol.mirror_actions import TopicAction
 from tests.simulation.mirror.sites import LINK, PATIENCE, until_copied
 from tests.simulation.mirror.test_copies import PLACE, in_two_clusters, linked, restart, stop_of, trim, write
@@ -47,6 +56,12 @@ async def work(site, last):
     return done
 
 
+async def ask(site, request, answer, version):
+    async with site.client() as client:
+        [node] = (await client.refresh()).nodes.values()
+        return await client.request(await client.to(node), request, answer, version)
+
+
 async def sync_disk(site):
     await site.cluster.nodes[0].stop()
     await restart(site)
@@ -73,6 +88,46 @@ async def test_groups_move_back_once_to_where_a_power_cut_has_ended_the_log(site
 
 
 @in_two_clusters(settings=_QUEUES)
+async def test_an_idle_group_heeds_more_cuts_than_a_partition_keeps(site, other):
+    await site.create("t", **_UNSYNCED)
+    await write(site, b"kept")
+    await sync_disk(site)
+    await write(site, b"lost", b"lost")
+    await place_groups(site, 3)
+    with mock.patch("barnabas.metadata.log_cuts._MOST", 2):
+        for value in b"a", b"b", b"c", b"d":
+            await restart(site, loses_power=True)
+            await write(site, value)
+            await sync_disk(site)
+    assert await positions(site) == (1, 1)
+    assert await work(site, b"d") == [b"a", b"b", b"c", b"d"]
+
+
+@in_two_clusters(settings=_QUEUES)
+async def test_an_offset_with_its_own_retention_moves_back_once(site, other):
+    async def commit():
+        new = OffsetCommitRequest
+        topic = new.OffsetCommitRequestTopic(
+            name="t", partitions=[new.OffsetCommitRequestPartition(committed_offset=3)]
+        )
+        request = new(group_id="readers", retention_time_ms=10**9, topics=[topic])
+        await place_groups(site, 0)
+        await ask(site, request, OffsetCommitResponse, 4)
+
+    await site.create("t", **_UNSYNCED)
+    await write(site, b"kept")
+    await sync_disk(site)
+    await write(site, b"lost", b"lost")
+    await commit()
+    await restart(site, loses_power=True)
+    await write(site, b"a", b"b")
+    assert await positions(site) == (1, 0)
+    await commit()
+    await restart(site)
+    assert await positions(site) == (3, 0)
+
+
+@in_two_clusters(settings=_QUEUES)
 async def test_a_worker_that_runs_through_a_recovery_gets_the_replaced_records(source, target):
     await linked(source, target, b"kept", **_UNSYNCED)
     await sync_disk(source)
@@ -92,6 +147,23 @@ async def test_a_worker_that_runs_through_a_recovery_gets_the_replaced_records(s
         nursery.start_soon(recover)
         assert await work(target, b"c") == [b"lost", b"a", b"b", b"c"]
     assert await positions(target) == (1, 4)
+
+
+@in_two_clusters(settings=_QUEUES)
+async def test_a_reader_asks_again_while_a_cut_is_unknown(site, other):
+    await site.create("t")
+    await write(site, b"a")
+    await place_groups(site, 1)
+    await restart(site, loses_power=True)
+    await positions(site)
+    new = OffsetFetchRequest
+    topic = new.OffsetFetchRequestTopics(name="t", partition_indexes=[0])
+    groups = [new.OffsetFetchRequestGroup(group_id="readers", topics=[topic])]
+    with mock.patch.object(CutOffsets, "left_of", return_value={}):
+        [plain] = (await ask(site, new(groups=groups), OffsetFetchResponse, 9)).groups
+        [stable] = (await ask(site, new(groups=groups, require_stable=True), OffsetFetchResponse, 9)).groups
+    assert plain.error_code == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+    assert stable.topics[0].partitions[0].error_code == ErrorCode.UNSTABLE_OFFSET_COMMIT
 
 
 async def promote(site, **options):
@@ -136,6 +208,16 @@ async def test_a_source_that_may_hide_groups_holds_a_promotion_up(source, target
     with pytest.raises(ending.NotReady, match="may DESCRIBE the cluster"):
         await promote(target)
     await promote(target, only_copied_groups=True)
+
+
+@in_two_clusters()
+async def test_a_source_without_describe_cluster_can_show_that_it_hides_no_groups(source, target):
+    too_new = mock.Mock(min=99, max_stable=99)
+    async with source.client() as client:
+        with mock.patch.object(
+            connection_core, "API_VERSIONS", {**connection_core.API_VERSIONS, ApiKey.DESCRIBE_CLUSTER: too_new}
+        ):
+            assert await left_behind(client, mock.Mock(), [PLACE]) == []
 
 
 async def reverse(old, new):

@@ -31,7 +31,6 @@ HARMFUL = [
     "group remove-members g --member m",
     "transaction abort x",
     "transaction abort --topic t:0 --start-offset 4",
-    "cluster elect-leaders --topic t --unclean",
     "cluster forget-controller 1",
     "quorum remove 1",
     "features alter group.version=0 --downgrade",

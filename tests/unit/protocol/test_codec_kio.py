@@ -111,7 +111,11 @@ def to_kio(cls: type[Any], value: Any, version: int) -> Any:
     return cls(**arguments)
 
 
-OUR_OWN = {("EnvelopeRequest", "request_id"), ("ReadShareGroupStateRequest.PartitionData", "cuts")}
+OUR_OWN = {
+    ("EnvelopeRequest", "request_id"),
+    ("ReadShareGroupStateRequest.PartitionData", "cuts"),
+    ("ReadShareGroupStateSummaryResponse.PartitionResult", "waiting_letters"),
+}
 """Tagged fields that Kafka does not have, and skips."""
 
 

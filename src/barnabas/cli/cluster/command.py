@@ -17,7 +17,7 @@ from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin, ClusterDescription, TopicDescription
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
-from barnabas.operations.losses import broker_losses
+from barnabas.operations.losses import broker_losses, election_losses
 from barnabas.operations.notation import parse_places
 from barnabas.operations.snapshot import share_of
 from barnabas.protocol.errors import ErrorCode
@@ -73,8 +73,9 @@ def elect_leaders(
         confirm(
             access,
             f"Elect out-of-sync leaders for {named('topic', topic or ())}",
-            "The records that they lack are lost.",
+            "The records that they lack are lost, even acknowledged ones: returning replicas delete them.",
             yes=yes,
+            losses=with_admin(access, lambda admin: election_losses(admin, wanted)) if will_ask(yes=yes) else (),
         )
     elected = with_admin(access, lambda admin: _elect(admin, wanted, unclean=unclean))
     outcomes: dict[str, Done | BrokerError] = {}

@@ -6,14 +6,25 @@ from typing import Annotated
 
 import typer
 
-from barnabas.cli.arguments.confirmation import Yes, confirm, named
+from barnabas.cli.arguments.confirmation import Yes, confirm, named, will_ask
 from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.group.command import Group, Groups, reset_command
 from barnabas.cli.share.view import fetch_queues, show_list, show_queues
 from barnabas.cli.terminal.output import Done, show_outcomes
-from barnabas.operations.offset_resets import reset_share_offsets
+from barnabas.cli.terminal.wrapping import say
+from barnabas.client.admin import Admin
+from barnabas.client.errors import BrokerError
+from barnabas.operations.arguments import Selection
+from barnabas.operations.offset_resets import (
+    OffsetChange,
+    Target,
+    apply_changes,
+    reset_share_offsets,
+    skipping,
+)
+from barnabas.operations.share_groups import letter_losses
 
 app = noun("Show and change share groups, which are work queues. `barnabas config alter group` changes their settings.")
 _FORGOTTEN = (
@@ -39,15 +50,35 @@ def describe(groups: Groups, as_json: AsJson = False, *, access: Access) -> None
     show_queues(with_admin(access, lambda admin: fetch_queues(admin, groups)), as_json=as_json)
 
 
+async def _reset(admin: Admin, group: str, target: Target, wanted: Selection, *, execute: bool) -> list[OffsetChange]:
+    changes = await reset_share_offsets(admin, group, target, wanted, execute=False)
+    for line in await letter_losses(admin, group, skipping(changes)):
+        say(f"barnabas: warning: {line}", err=True)
+    return await apply_changes(admin, group, changes, is_share=True) if execute else changes
+
+
+async def _losses(admin: Admin, groups: list[str], topics: list[str] | None = None) -> list[str]:
+    lines: list[str] = []
+    for group in groups:
+        try:
+            places = await admin.share_group_offsets(group)
+        except BrokerError as error:
+            lines.append(f"{group}: the effect is not known: {error}")
+        else:
+            lines += await letter_losses(admin, group, (each for each in places if not topics or each[0] in topics))
+    return lines
+
+
 app.command("reset-offsets", help="Reset the start offsets of a share group that has no members.")(
-    reset_command(reset_share_offsets, "start offset")
+    reset_command(_reset, "start offset")
 )
 
 
 @app.command()
 def delete(groups: Groups, yes: Yes = False, as_json: AsJson = False, *, access: Access) -> None:
     """Delete share groups that have no members."""
-    confirm(access, f"Delete {named('share group', groups)}", _FORGOTTEN, yes=yes)
+    losses = with_admin(access, lambda admin: _losses(admin, groups)) if will_ask(yes=yes) else ()
+    confirm(access, f"Delete {named('share group', groups)}", _FORGOTTEN, yes=yes, losses=losses)
     deleted = with_admin(access, lambda admin: admin.delete_share_groups(groups))
     outcomes = {
         name: error or Done(f"deleted share group {name}", {"deleted": True}) for name, error in deleted.items()
@@ -70,6 +101,7 @@ def delete_offsets(
         f"Delete the offsets of share group {group} for {named('topic', topic)}",
         _FORGOTTEN,
         yes=yes,
+        losses=with_admin(access, lambda admin: _losses(admin, [group], topic)) if will_ask(yes=yes) else (),
     )
     deleted = with_admin(access, lambda admin: admin.delete_share_group_offsets(group, topic))
     outcomes = {

@@ -13,6 +13,7 @@ from barnabas.console.frame.plans import about
 from barnabas.console.frame.refusals import check_accepted
 from barnabas.console.groups.described import check_idle, command_for, existing, noun
 from barnabas.operations.offset_resets import delete_offsets
+from barnabas.operations.share_groups import letter_losses
 from barnabas.operations.wording import counted, listed
 
 _GROUP: Final = Field("group", kind="hidden")
@@ -28,16 +29,18 @@ def _raise_first(outcomes: Iterable[ClientError | None]) -> None:
             raise error
 
 
-def _restart(group: GroupDescription) -> str:
+async def _warnings(admin: Admin, group: GroupDescription, places: Iterable[Place]) -> list[str]:
     setting = "share.auto.offset.reset" if group.type == "share" else "auto.offset.reset"
-    return f"A member that comes later starts where {setting} says, and may skip or repeat records."
+    letters = await letter_losses(admin, group.group, places) if group.type == "share" else []
+    return [f"A member that comes later starts where {setting} says, and may skip or repeat records.", *letters]
 
 
 async def _plan_delete(visit: Visit, form: Form) -> Plan:
     name = form.raw("group")
     group = await existing(visit.admin, name)
     check_idle(group, "so it cannot be deleted")
-    topics = sorted({topic for topic, _ in await _places(visit.admin, group)})
+    places = await _places(visit.admin, group)
+    topics = sorted({topic for topic, _ in places})
 
     async def run() -> str:
         delete = visit.admin.delete_share_groups if group.type == "share" else visit.admin.delete_groups
@@ -50,7 +53,7 @@ async def _plan_delete(visit: Visit, form: Form) -> Plan:
         run=run,
         then=visit.url(f"{noun(group)}s"),
         changes=[f"Its offsets of {listed(topics)} are deleted. The records stay." if topics else "It has no offsets."],
-        warnings=[_restart(group)] if topics else [],
+        warnings=await _warnings(visit.admin, group, places) if topics else [],
         confirm=name,
         groups=[name],
     )
@@ -78,7 +81,7 @@ async def _plan_delete_offsets(visit: Visit, form: Form) -> Plan:
         run=run,
         then=visit.url("groups", name),
         changes=[f"The {noun(group)} forgets how far it has read in {counted(len(numbers), 'partition')}."],
-        warnings=[_restart(group)],
+        warnings=await _warnings(visit.admin, group, [(topic, index) for index in numbers]),
         confirm=name,
         groups=[name],
     )

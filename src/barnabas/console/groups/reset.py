@@ -20,7 +20,9 @@ from barnabas.operations.offset_resets import (
     apply_changes,
     reset_offsets,
     reset_share_offsets,
+    skipping,
 )
+from barnabas.operations.share_groups import letter_losses
 from barnabas.operations.wording import counted
 
 _TARGETS: Final[Mapping[str, str]] = {
@@ -135,6 +137,10 @@ async def _plan(visit: Visit, form: Form) -> Plan:
         check_accepted({each.place: each.error for each in done})
         return f"Reset the offsets of {noun(group)} {name} in {counted(len(done), 'partition')}."
 
+    warnings = []
+    if is_share:
+        letters = await letter_losses(visit.admin, name, skipping(changes))
+        warnings = ["The queue forgets its delivery counts, and which later records are done.", *letters]
     which = [f"--topic={each}" for each in topics] or ([] if target.places else ["--all-topics"])
     return Plan(
         f"Reset the offsets of {noun(group)} {name}",
@@ -143,7 +149,7 @@ async def _plan(visit: Visit, form: Form) -> Plan:
         run=run,
         then=visit.url("groups", name),
         changes=_effects(changes),
-        warnings=["The queue forgets its delivery counts, and which later records are done."] if is_share else [],
+        warnings=warnings,
         confirm=name,
         template="groups/reset_preview.html",
         context={"offsets": changes[:_SHOWN], "more": max(len(changes) - _SHOWN, 0)},

@@ -15,7 +15,6 @@ from barnabas.kube.cluster.record import Layout
 from barnabas.kube.cluster.spec import Probe
 
 _SETTINGS_PATH: Final = "/etc/barnabas/settings"
-_TIED_PATH: Final = "/etc/barnabas/only-in-its-own-namespace"
 _FILE: Final = "server.properties"
 _BY_HAND: Final = (f"{GROUP}/manual-rolling-update", "strimzi.io/manual-rolling-update")
 _OVERDUE_SECONDS: Final = 60
@@ -83,20 +82,13 @@ def pod(addresses: Addresses, member: Member) -> Object:
     ]
     revision = hashlib.sha256(msgspec.json.encode(form, order="deterministic")).hexdigest()[:16]
     made["metadata"]["annotations"][names.REVISION] = revision
-    _tie(formatter, layout.namespace)  # outside the revision, because a running node need not restart for it
+    template.tie(formatter, layout.namespace, "settings", _FILE)  # outside the revision, so that no node restarts
     return {
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": layout.metadata(name) | made["metadata"],
         "spec": made["spec"],
     }
-
-
-def _tie(container: Object, namespace: str) -> None:
-    """A restored pod starts without the operator. In another namespace it finds no settings, whatever its image."""
-    container["env"].append({"name": "OWN_NAMESPACE", "valueFrom": {"fieldRef": {"fieldPath": "metadata.namespace"}}})
-    container["volumeMounts"].append({"name": "settings", "mountPath": f"{_TIED_PATH}/{namespace}", "readOnly": True})
-    container["command"][-1] = f"{_TIED_PATH}/$(OWN_NAMESPACE)/{_FILE}"
 
 
 def _container(layout: Layout, member: Member, name: str, arguments: list[str]) -> Object:

@@ -5,7 +5,18 @@ from typing import ClassVar, Final, TypeAlias
 
 from msgspec import to_builtins
 
-from barnabas.kube.api.objects import MANAGED, OPERATOR, VOLUME_CLAIM, Key, Object, has_labels, key_of
+from barnabas.kube.api.objects import (
+    GROUP,
+    MANAGED,
+    OPERATOR,
+    VOLUME_CLAIM,
+    Key,
+    Object,
+    annotations_of,
+    has_labels,
+    key_of,
+)
+from barnabas.kube.cluster.names import NAMESPACE, RESTORE_PAGE
 from barnabas.kube.cluster.spec import KAFKA
 from barnabas.kube.connect import groups
 from barnabas.kube.connect.spec import CONNECT, ConnectSpec, ConnectStatus, ConnectTemplate
@@ -20,6 +31,7 @@ from barnabas.kube.runtime.reconciler import APPLY, Context, Reconciler, Watch, 
 
 Connect: TypeAlias = Resource[ConnectSpec, ConnectStatus]
 API_USER: Final = "admin"
+_ADOPT: Final = f"{GROUP}/adopt"
 _PORT: Final = 8083
 _VOLUMES: Final = ("secret", "configMap", "emptyDir", "persistentVolumeClaim", "csi", "image")
 _UNUSED: Final = ("version", "jvmOptions", "jmxOptions", "metricsConfig", "logging")
@@ -71,7 +83,9 @@ class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
         await self._check_pod(resource)
         warnings = self._check_group(resource)
         credentials = await credentials_of(spec, secrets)
-        password = workloads.password_of(await secrets.own(secret_of(resource.key)))
+        stored = await secrets.own(secret_of(resource.key))
+        _check_adopted(resource, stored)
+        password = workloads.password_of(stored)
         workload = Workload(
             name=f"{resource.name}-connect",
             service=f"{resource.name}-connect-api",
@@ -117,6 +131,18 @@ class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
                 claim = await self.context.api.get(VOLUME_CLAIM, connect.namespace, name)
                 if claim is None or has_labels(claim, MANAGED):
                     raise Refused("NotAllowed", f"the claim {name} does not exist, or belongs to a node")
+
+
+def _check_adopted(connect: Connect, settings: Object | None) -> None:
+    """A restore keeps the annotations of the workers' Secret, and drops its owner."""
+    if settings is None or settings["metadata"].get("ownerReferences"):
+        return
+    if connect.namespace not in (annotations_of(settings).get(NAMESPACE), connect.annotations.get(_ADOPT)):
+        raise Refused(
+            "NotAdopted",
+            "restored workers would use their original's Kafka, databases and buckets. Check bootstrapServers and the "
+            f"connectors, and then annotate this KafkaConnect with {_ADOPT}={connect.namespace}. See {RESTORE_PAGE}",
+        )
 
 
 def _secrets_in(template: ConnectTemplate) -> Iterator[str]:

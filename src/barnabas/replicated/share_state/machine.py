@@ -38,6 +38,7 @@ from barnabas.replicated.share_state.stored import Stored, snapshot, tombstone, 
 from barnabas.replicated.share_state.values import (
     ACKNOWLEDGED,
     ARCHIVED,
+    ARCHIVING,
     AVAILABLE,
     NO_COUNT,
     NO_START_OFFSET,
@@ -154,7 +155,12 @@ class ShareCoordinator:
         state = self.states.get(key)
         if state is None:
             return StateSummary()
-        return StateSummary(state.state_epoch, state.leader_epoch, state.start_offset, state.delivery_complete_count)
+        letters = sum(
+            each.last_offset + 1 - each.first_offset for each in state.batches if each.delivery_state == ARCHIVING
+        )
+        return StateSummary(
+            state.state_epoch, state.leader_epoch, state.start_offset, state.delivery_complete_count, letters
+        )
 
     def _changed(self, key: ShareKey, state: Stored, change: StateWrite, leader_epoch: int, now_ms: int) -> Record:
         """The update or snapshot for a change."""

@@ -85,3 +85,4 @@ class StateSummary(msgspec.Struct, frozen=True):
     leader_epoch: int = 0
     start_offset: int = NO_START_OFFSET
     delivery_complete_count: int = NO_COUNT
+    waiting_letters: int = 0

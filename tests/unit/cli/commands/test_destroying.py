@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from unittest import mock
+
 import pytest
 
-from tests.support.cli.command_cluster import FakeGroups
+from barnabas.protocol.records_in_flight import InFlightAnswer
+from tests.support.cli.command_cluster import FakeEverything, FakeGroups
 from tests.support.cli.command_harness import FakeAdmin, Run, partition
 
 
@@ -31,12 +34,14 @@ def test_a_broker_that_runs_or_has_last_copies_is_not_forgotten(run: Run, admin:
         ("topic alter t --set retention.ms=7", "t: retention.ms goes from 604800000 to 7"),
         ("config alter topic t --delete remote.storage.enable", "only in the bucket"),
         ("config alter broker default --set log.cleanup.policy=compact", "all brokers: log.cleanup.policy"),
+        ("cluster elect-leaders --topic t --unclean", "t-1: broker 2 has 70 bytes; broker 3 shows no log"),
         ("cluster forget-broker 3", "Unregister broker 3"),
     ],
 )
 def test_the_question_names_the_loss(run: Run, monkeypatch: pytest.MonkeyPatch, line: str, said: str) -> None:
     admin = FakeGroups()
-    admin.add("t", partition(1), partition(2, leader=-1))
+    admin.add("t", partition(1), partition(2, 3, leader=-1))
+    admin.directories[2], admin.placed[2, "/d"] = ["/d"], {("t", 1): 70}
     admin.configs["remote.storage.enable"] = "true"
     monkeypatch.setattr("barnabas.cli.connection.session.Admin", admin)
     refused = run(*line.split(), "--bootstrap", "b:1", stdin=b"n\n")
@@ -69,3 +74,23 @@ def test_only_the_acls_that_were_shown_go(run: Run, admin: FakeAdmin, monkeypatc
     monkeypatch.setattr("typer.confirm", agree)
     assert str(shown) in run("acl", "remove", "u").err
     assert admin.acls == [later]
+
+
+@pytest.mark.usefixtures("terminal")
+@pytest.mark.parametrize(
+    ("line", "drops"),
+    [
+        ("delete printers", True),
+        ("delete-offsets printers --topic orders", True),
+        ("delete-offsets printers --topic audit", False),
+        ("reset-offsets printers --topic orders:0 --to-latest", True),
+        ("reset-offsets printers --topic orders:0 --to-earliest", False),
+    ],
+)
+def test_waiting_dead_letters_are_named(run: Run, monkeypatch: pytest.MonkeyPatch, line: str, drops: bool) -> None:
+    admin = FakeEverything()
+    admin.add("orders", partition(1), partition(1))
+    cluster = mock.Mock(ask=mock.AsyncMock(return_value=InFlightAnswer(waiting_letters=[3])))
+    monkeypatch.setattr(admin, "cluster", cluster, raising=False)
+    monkeypatch.setattr("barnabas.cli.connection.session.Admin", admin)
+    assert ("3 dead letters of orders" in run("share", *line.split(), stdin=b"n\n").err) == drops

@@ -4,7 +4,7 @@ import pytest
 import trio
 
 from barnabas.connect.api import MASK
-from barnabas.kube.api.objects import DEPLOYMENT, MANAGED, OPERATOR, timestamp
+from barnabas.kube.api.objects import DEPLOYMENT, MANAGED, OPERATOR, SECRET, timestamp
 from barnabas.kube.connect.connectors import Connectors
 from barnabas.kube.connect.spec import CONNECT, CONNECTOR
 from barnabas.kube.connect.steps import Running, config_of, next_step
@@ -15,6 +15,7 @@ from barnabas.runtime.settings.properties import parse_properties
 from tests.support.kube.entities import HOME, resource, secret, verdict
 from tests.support.kube.memory import MemoryApi
 from tests.support.kube.operating import operating
+from tests.support.kube.shop import restored
 
 
 def connector(status, **spec):
@@ -80,6 +81,27 @@ async def test_workers_restart_for_a_new_password_and_for_nothing_else(autojump_
     assert api.list(DEPLOYMENT)[0]["spec"]["template"] != before["spec"]["template"]
     assert "hush" not in repr(before)
     assert before["spec"]["template"]["spec"]["containers"][0]["imagePullPolicy"] == "IfNotPresent"
+
+
+async def test_restored_workers_find_no_settings_until_they_are_adopted(autojump_clock):
+    def starts(namespace):
+        [container] = api.get(DEPLOYMENT, namespace, "c-connect")["spec"]["template"]["spec"]["containers"]
+        folder = container["command"][-1].replace("$(OWN_NAMESPACE)", namespace).rpartition("/")[0]
+        return folder in [each["mountPath"] for each in container["volumeMounts"]]
+
+    api = MemoryApi()
+    api.put(resource("KafkaConnect", "c", bootstrapServers="k:9092"))
+    async with operating(api, [ConnectClusters]):
+        await trio.sleep(1)
+        for type in SECRET, DEPLOYMENT, CONNECT.type:
+            api.put(restored(*api.list(type), "drill"))
+        for named in HOME, "drill":
+            await trio.sleep(31)
+            assert (starts(HOME), starts("drill")) == (True, False)
+            assert verdict(api.get(CONNECT.type, "drill", "c")).startswith("NotAdopted")
+            api.patch(CONNECT.type, "drill", "c", {"metadata": {"annotations": {"barnabas.io/adopt": named}}})
+        await trio.sleep(31)
+        assert starts("drill")
 
 
 OWN_NAMES = {"groupId": "g", "configStorageTopic": "c", "offsetStorageTopic": "o", "statusStorageTopic": "s"}

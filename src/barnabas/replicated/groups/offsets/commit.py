@@ -70,7 +70,7 @@ def commit(
                     metadata=metadata,
                     commit_timestamp=now_ms,
                     expire_timestamp=expire_ms,
-                    cut_epoch=_cut_epoch(topics, topic.topic_id, index) if expire_ms < 0 else 0,
+                    cut_epoch=_cut_epoch(topics, topic.topic_id, index),
                     topic_id=topic.topic_id,
                 )
                 records.append(Record(OffsetCommitKey(group=group_id, topic=topic.name, partition=index), value))

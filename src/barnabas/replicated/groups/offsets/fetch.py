@@ -54,17 +54,14 @@ def fetch_offsets(
 def epochs_before_cuts(
     request: OffsetFetchRequest.OffsetFetchRequestGroup, offsets: Offsets, topics: TopicsImage
 ) -> dict[tuple[str, int], tuple[PartitionImage, int]]:
-    """The wanted partitions that were cut since the group's commit, each with the leader epoch of that commit.
-
-    An offset with a retention time of its own is stored in a format that has no room for an epoch.
-    """
+    """The wanted partitions that were cut since the group's commit, each with the leader epoch of that commit."""
     named = ((topic.name, index) for topic in request.topics or () for index in topic.partition_indexes)
     found: dict[tuple[str, int], tuple[PartitionImage, int]] = {}
     for name, index in offsets.keys_of_group(request.group_id) if request.topics is None else named:
         partition = topics.partition(topics.ids.get(name, ZERO_UUID), index)
         if partition is not None and partition.cuts and (committed := offsets.get(request.group_id, name, index)):
             epoch = max(committed.value.cut_epoch, committed.value.leader_epoch)
-            if partition.cut_epoch > epoch and committed.value.expire_timestamp < 0:
+            if partition.cut_epoch > epoch:
                 found[name, index] = partition, epoch
     return found
 
