@@ -107,6 +107,7 @@ class SessionPartition:
         self.topic: Final = topic
         self.index: Final = wanted.partition
         self.place = place
+        self.fetch_offset = -1
         self.told_high_watermark = -1
         self.told_log_start_offset = -1
         self.partition: Partition | None = None
@@ -117,6 +118,12 @@ class SessionPartition:
 
     def update(self, wanted: WantedPartition) -> None:
         """Adopt the request's parameters."""
+        if self.session.privileged:
+            # A follower drops an answer that this request has overtaken, so it must hear the offsets again.
+            if wanted.fetch_offset == self.fetch_offset:
+                self.told_high_watermark = -1
+            if 0 <= wanted.log_start_offset < self.told_log_start_offset:
+                self.told_log_start_offset = -1
         self.fetch_offset = wanted.fetch_offset
         self.max_bytes = wanted.partition_max_bytes
         # A negative epoch means that the client does not know it.

@@ -282,6 +282,21 @@ def test_what_was_told_is_not_told_again() -> None:
     assert quiet(session, 0, high_watermark=6, log_start_offset=2)
 
 
+@pytest.mark.parametrize(
+    ("again", "is_repeated"),
+    [
+        (Wanted(0, fetch_offset=5, log_start_offset=1), True),
+        (Wanted(0, fetch_offset=0, log_start_offset=2), True),
+        (Wanted(0, fetch_offset=5, log_start_offset=2), False),
+    ],
+)
+def test_a_follower_hears_again_what_it_may_have_dropped(again: Wanted, is_repeated: bool) -> None:
+    session = Cache().fetch(0, FULL, [0], follower=True).session
+    assert quiet(session, 0, high_watermark=5, log_start_offset=2)
+    session.partitions["t", 0].update(again)
+    assert quiet(session, 0, high_watermark=5, log_start_offset=2) is is_repeated
+
+
 def test_who_was_sent_records_comes_last_next_time() -> None:
     session = session_of(3)
     session.tell(session.partitions["t", 0], Told(), records_size=1, urgent=False, quiet=False)
