@@ -67,7 +67,7 @@ class DeleteGroupsHandler:
         try:
             error = first_error((await self._share_offsets.delete(group_id, None)).values())
         except WireError as refused:
-            error = refused
+            error = refused.with_traceback(None)
         if error is None:
             self._delete([group_id], waiter)
         else:

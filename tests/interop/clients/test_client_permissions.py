@@ -33,6 +33,8 @@ def access() -> Iterator[ClientAccess]:
     with embedded(secure=True) as found:
         with Admin(found.bootstrap, **found.barnabas) as admin:
             admin.call(lambda admin: admin.set_password("alice", "secret"))
+            # librdkafka looks for its group's coordinator at a time of its own, even with assigned partitions.
+            admin.call(lambda admin: admin.create_acls([Acl(AclResource.GROUP, "unused", ALICE, AclOperation.READ)]))
         yield found
 
 

@@ -23,6 +23,8 @@ TRIES: Final = 3
 """Apache Kafka answers some requests before others have taken effect, by chance and by load. Then answers differ, or a
 case cannot prepare what it asks about. What happens once is said at the end of the tests; it counts if it is so each
 time."""
+_OURS: Final = frozenset({"waiting_letters"})
+"""Tagged fields that Apache Kafka does not have."""
 _TOKEN: Final = re.compile(f"case[0-9a-f]{{8}}|{b'case'.hex()}[0-9a-f]{{16}}")
 
 
@@ -75,7 +77,7 @@ def storable(value: Any) -> Any:
         case None | int() | float():
             return value
         case dict():
-            return {storable(str(name)): storable(each) for name, each in value.items()}
+            return {storable(str(name)): storable(each) for name, each in value.items() if name not in _OURS}
         case list() | tuple():
             return [storable(each) for each in value]
         case set() | frozenset():
