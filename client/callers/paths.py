@@ -28,7 +28,7 @@ class Caught(IntEnum):
     PERHAPS = auto()
     """The program has left a `with` or a `try` that can swallow one."""
     LIKELY = auto()
-    """That was an `except` around a loop of reads."""
+    """That was an `except` or a `suppress` around a loop of reads."""
     SURELY = auto()
     """No path leads on without one, as in a `while True` without a `break`."""
 
@@ -65,7 +65,8 @@ def caught_between(read: Trail, now: Trail) -> Caught:
         for handler in paths.handlers(start):
             if handler not in still_around and (here or paths.returns) & paths.after(handler):
                 ends_loop = is_in_loop or any(handler in paths.handlers(each) for each in loops)
-                found = max(found, Caught.LIKELY if ends_loop and paths.is_except(handler) else Caught.PERHAPS)
+                catches = paths.is_except(handler) or "suppress" in code.co_names
+                found = max(found, Caught.LIKELY if ends_loop and catches else Caught.PERHAPS)
         if here:  # a signal's handler may have interrupted the loop
             return max(found, Caught.PERHAPS) if any(start in paths.after(at) for at in here) else found
         is_in_loop |= bool(loops)

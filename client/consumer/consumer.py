@@ -6,6 +6,7 @@ This file has its settings, and opens and closes it. Each of its base classes ha
 
 from __future__ import annotations
 
+import logging
 import re
 import sys
 from collections.abc import Iterable
@@ -151,6 +152,7 @@ class Consumer(
         self._was_opened = False
         self._handled_at_open: BaseException | None = None
         self._commits_at_close = group is not None
+        self._commits_by_itself: Final = group is not None and enable_auto_commit
         self._find_spans: Final = partial(spans_for, tracing, self.cluster.client_id, group)
         self._warns_of_auto_commit = enable_auto_commit and group is not None
         self._read_committed = isolation_level == "read_committed"
@@ -208,7 +210,11 @@ class Consumer(
         """The first step of closing. `closer` is the caller's key, and `error` may also be one that it is handling."""
         if self._reading.is_open:
             if error is None or error is self._handled_at_open:
-                self._reading.hands.close(closer, trail)
+                if self._reading.hands.close(closer, trail) and self._commits_by_itself:
+                    logging.getLogger("barnabas.client").warning(
+                        "the last records will be read again, because the program may have caught an error while it "
+                        "worked on them; call commit() when they are finished"
+                    )
             else:
                 self._commits_at_close &= not RecordsDropped.is_reported_by(error)
             self._reading.close()

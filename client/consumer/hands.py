@@ -84,11 +84,11 @@ class Hand:
             return self.is_in_loop
         if self.has_error or self.known_end is End.WELL:
             return False
-        # Mere doubt must not hold the first records back, or a program that reads once would never advance.
-        is_first = not self.follows and self.offset <= self.first_offset
         if self.loop is None:
-            enough = Caught.SURELY if is_first else Caught.LIKELY
+            enough = Caught.LIKELY
         else:
+            # Mere doubt must not hold the first record back, or a loop that breaks at once would never advance.
+            is_first = not self.follows and self.offset <= self.first_offset
             enough = Caught.SURELY if is_first and not only_fails(self.trail) else Caught.PERHAPS
         return any(each.cancelled_caught for each in self.timeouts) or caught_between(self.trail, now) >= enough
 
@@ -157,13 +157,17 @@ class Hands:
             or (end is End.NOT_YET and (key in keys or hand.caller.is_followed_by(caller)))
         ]
 
-    def close(self, key: object, trail: Trail) -> None:
-        """The caller with this key closes the consumer without an error."""
+    def close(self, key: object, trail: Trail) -> bool:
+        """The caller with this key closes the consumer without an error. True if a bare read may have failed."""
+        has_doubts = False
         for hand in list(self.by_caller.values()):
             is_done = (end := hand.end()) is End.WELL or (end is End.NOT_YET and hand.caller.key is key)
             now = trail if hand.caller.key is key else ()
-            if is_done and not hand.is_cut_short(now) and not hand.caller.is_in_doubt():
+            if is_done and hand.is_cut_short(now):
+                has_doubts |= hand.loop is None
+            elif is_done and not hand.caller.is_in_doubt():
                 self.release(hand)
+        return has_doubts
 
     def starts(self, but: Collection[Hand] = ()) -> Iterator[tuple[Place, int]]:
         """The offsets that a commit must not pass."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from io import BytesIO
 from typing import Any, Final
 
@@ -51,8 +52,14 @@ class AvroFormat:
             self._reader: Final = None if wanted is None else tables(wanted, inside=True, is_reader=True)
         except RecursionError:
             raise ValueError("the schema is nested too deeply") from None
+        self._must_warn = hint is not None and self._checks.is_coarse
 
     def encode(self, value: Any) -> bytes:
+        if self._must_warn:
+            self._must_warn = False
+            logging.getLogger("barnabas.client").warning(
+                "the schema of %s rounds times to milliseconds, or floats to 32 bits", self.name or "the values"
+            )
         return self._encode(value, self._shapes)
 
     def encode_json(self, value: Any) -> bytes:

@@ -219,3 +219,12 @@ async def test_a_commit_in_finally_leaves_out_the_records_that_have_failed(clust
             finally:
                 await consumer.commit()
     assert await committed(cluster) == [offset]
+
+
+async def test_a_close_says_when_doubt_holds_the_last_read_back(cluster, caplog, autojump_clock):
+    async with member(cluster) as consumer:
+        with suppress(KeyError):
+            while not await consumer.read():
+                pass
+    assert await committed(cluster) == [0]
+    assert "call commit()" in caplog.text

@@ -224,10 +224,11 @@ def test_a_schema_of_the_users_takes_what_it_can_give_back(value, schema):
 
 
 @pytest.mark.parametrize("make", [make_dataclass, lambda name, fields: pydantic.create_model(name, **dict(fields))])
-def test_a_schema_of_the_users_sets_the_precision(make):
+def test_a_schema_of_the_users_sets_the_precision(make, caplog):
     kind, at = make("Reading", [("at", datetime), ("it", float)]), datetime(2020, 1, 1, tzinfo=UTC)
     schema = record_of(at={"type": "long", "logicalType": "timestamp-millis"}, it="float")
     assert again("AVRO", kind(at=at.replace(microsecond=7), it=1 + 1e-12), schema) == kind(at=at, it=1.0)
+    assert caplog.text.count("rounds") == 1
 
 
 def test_the_precision_also_holds_where_the_bytes_are_read_back():
