@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from barnabas.client.callers.caller import Caller
 from barnabas.client.callers.frames import End
-from barnabas.client.callers.paths import Trail, trail_of
+from barnabas.client.callers.paths import Trail, handles_exception, trail_of, will_raise_again
 from barnabas.client.columns import Columns
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord
@@ -65,12 +65,14 @@ class AsyncioTask(Caller):
         return True
 
     def trail(self) -> Trail:
-        outer: Trail = ()
-        for starter in reversed(self._tasks[1:]):
-            waiting: Any = starter.get_coro()
-            while (frame := getattr(waiting, "cr_frame", None)) is not None:
-                outer, waiting = trail_of(frame) + outer, waiting.cr_await
-        return super().trail() + outer
+        return super().trail() + _waiting_at(self._tasks[1:])
+
+    def waits_at(self) -> Trail:
+        return _waiting_at(self._tasks, only_whole=True)
+
+    def serves_a_failing_task(self) -> bool:
+        waiting = [each for each in self.principals()[1:] if isinstance(each, asyncio.Task)]
+        return any(handles_exception(*each) and will_raise_again(*each) for each in _waiting_at(waiting))
 
     def is_in_doubt(self) -> bool:
         """If a task has returned records, nobody knows who works on them."""
@@ -87,6 +89,17 @@ class AsyncioTask(Caller):
         for future in found:
             found += [each for each in _woken_by(future) if each not in found]
         return found
+
+
+def _waiting_at(tasks: list[Task], *, only_whole: bool = False) -> Trail:
+    trail: Trail = ()
+    for task in reversed(tasks):
+        waiting: Any = task.get_coro()
+        while (frame := getattr(waiting, "cr_frame", None)) is not None:
+            trail, waiting = trail_of(frame) + trail, waiting.cr_await
+        if only_whole and type(waiting).__name__ != "FutureIter":  # an async generator hides the frames inside it
+            return ()
+    return trail
 
 
 def _callbacks(future: Any) -> list[tuple[Any, object]]:

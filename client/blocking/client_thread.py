@@ -134,6 +134,8 @@ class ClientThread(Generic[C]):
         `pid` is certain, because a server written in C may fork without telling Python.
         """
         self.client: C
+        self.awaited: Final[dict[int, trio.CancelScope]] = {}
+        """The client's shielded waits for other threads, by their idents."""
         self._make: Final = make
         self._beside: Final = beside
         self._started: Final = threading.Event()
@@ -157,6 +159,9 @@ class ClientThread(Generic[C]):
 
     def close(self, error: BaseException | None) -> None:
         """Leave the client's block with this error, and wait until it exits. Raises any other error from the block."""
+        if (wait := self.awaited.get(threading.get_ident())) is not None:  # each would wait for the other
+            with suppress(ClientClosed):
+                self.soon(partial(setattr, wait, "shield", False))
         self._ask_to_leave(error)
         with self._without_turn():
             self._thread.join()

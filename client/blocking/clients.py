@@ -27,7 +27,6 @@ from barnabas.client.blocking.columns import ColumnsReceipt
 from barnabas.client.blocking.consumer import Consumer as Consumer
 from barnabas.client.blocking.methods import looks, waits
 from barnabas.client.blocking.outbox import Outbox, Parcel
-from barnabas.client.callers.outputs import sources
 from barnabas.client.callers.signals import flushed_at_sigterm
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
 from barnabas.client.groups.committed import OffsetAndMetadata
@@ -225,8 +224,8 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         if thread is not None and thread.is_here and (topic, partition) in self._known:
             if (spans := thread.client._spans) is not None:
                 parcel.context = spans.here()
-            if (output := thread.client._output) is not None and sources.get() is not output.last_joined:
-                output.join()
+            if (output := thread.client._output) is not None:
+                output.join_from_thread()
             try:
                 self._outbox.put(parcel)
                 return Receipt(thread, self._outbox, parcel)
@@ -235,9 +234,14 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
                     raise
         return self._send_first(parcel)
 
+    def _joined(self) -> ClientThread[AsyncProducer[Any, Any]]:
+        if (output := (thread := self._thread).client._output) is not None:
+            output.join_from_thread()
+        return thread
+
     def _send_first(self, parcel: Parcel) -> Receipt:
         """Wait until the producer has taken the record, so that this call raises what it refuses."""
-        thread = self._thread
+        thread = self._joined()
         self._call(lambda producer: self._outbox.take(producer, parcel))
         if parcel.error is not None:
             raise parcel.error
@@ -279,7 +283,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
     ) -> ColumnsReceipt:
         """Send records like `send_columns`, but return a receipt as soon as the producer has taken them."""
         topic, partition = destination(topic, partition)
-        given, by, thread = Given(values, keys, headers, timestamps), self._serializers, self._thread
+        given, by, thread = Given(values, keys, headers, timestamps), self._serializers, self._joined()
         while by is not None and (missing := given.serialize(topic, by)) is not None:
             look_up = partial(given.serialize_after, missing, topic, by)
             thread.call(lambda _: look_up())  # noqa: B023 - it is called at once

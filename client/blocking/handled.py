@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import wraps
 from math import inf
+from threading import get_ident
 from typing import Any, TypeVar
 
 import trio
@@ -84,15 +85,20 @@ def run_in_threads(
     rules.handler(rules.plain_function(handler, "handler"), "handler")
     unlimited, waits = trio.CapacityLimiter(inf), set[trio.CancelScope]()
 
+    def work(record: Record, wait: trio.CancelScope) -> list[object]:
+        thread.awaited[get_ident()] = wait
+        try:
+            return [handler(record)]
+        finally:
+            del thread.awaited[get_ident()]
+
     @wraps(handler, updated=())  # dead letters name the handler
     async def in_thread(record: Record) -> object:
         boxed: list[object] = []  # trio refuses a coroutine as a result
         with trio.CancelScope(shield=True) as wait:
             waits.add(wait)
             try:
-                boxed = await trio.to_thread.run_sync(
-                    lambda: [handler(record)], abandon_on_cancel=True, limiter=unlimited
-                )
+                boxed = await trio.to_thread.run_sync(work, record, wait, abandon_on_cancel=True, limiter=unlimited)
             finally:
                 waits.remove(wait)
         return boxed[0]

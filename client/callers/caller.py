@@ -35,6 +35,14 @@ class Caller(ABC):
         """Where it reads now."""
         return trail_of(sys._getframe(1))
 
+    def waits_at(self) -> Trail:
+        """Where it has made the call that the client works on. Empty if that is unknown."""
+        return self.trail()
+
+    def serves_a_failing_task(self) -> bool:
+        """Whether a task waits for it while an exception is on its way out."""
+        return False
+
     def timeouts(self) -> list[trio.CancelScope]:
         """The scopes around it now that can end its work without an error."""
         return []
@@ -89,7 +97,13 @@ class _MainThread(Caller):
         return End.FAILED if hasattr(sys, "last_value") and not threading.main_thread().is_alive() else End.NOT_YET
 
     def is_in_signal_handler(self) -> bool:
-        return any(map(_got_frame_below, _stack(sys._current_frames().get(threading.main_thread().ident or 0))))
+        return any(map(_got_frame_below, _stack(self._top())))
+
+    def waits_at(self) -> Trail:
+        return _trail_to_client(self._top())
+
+    def _top(self) -> FrameType | None:
+        return sys._current_frames().get(threading.main_thread().ident or 0)
 
 
 def _got_frame_below(frame: FrameType) -> bool:
@@ -115,6 +129,22 @@ class _ThreadJob(Caller):
     def end(self) -> End:
         is_running = self._frame in _stack(sys._current_frames().get(self._thread))
         return End.NOT_YET if is_running else end_of_function(self._frame)
+
+    def waits_at(self) -> Trail:
+        return _trail_to_client(sys._current_frames().get(self._thread))
+
+    def is_in_doubt(self) -> bool:
+        """If the job was only the read, nobody knows who works on its records."""
+        return _is_of_client(self._frame)
+
+
+def _is_of_client(frame: FrameType) -> bool:
+    return str(frame.f_globals.get("__name__")).startswith("barnabas.client.")
+
+
+def _trail_to_client(top: FrameType | None) -> Trail:
+    """The thread may still be inside the code of trio that hands its call over."""
+    return trail_of(next(filter(_is_of_client, _stack(top)), None))
 
 
 def _stack(frame: FrameType | None) -> list[FrameType]:

@@ -90,6 +90,15 @@ def will_raise_again(code: CodeType, offset: int) -> bool:
     return not (paths.dismissals | paths.returns) & paths.after(paths.instruction(offset))
 
 
+@lru_cache(maxsize=256)
+def handles_exception(code: CodeType, offset: int) -> bool:
+    """Whether this instruction is in an `except`, or in the copy of a `finally` that runs for an exception."""
+    paths = _Paths(code)
+    targets = list(paths.targets(paths.instruction(offset)))
+    # Each enclosing `try` adds a handler and its guard. A guard without its handler is that of a running one.
+    return sum(map(paths.ends_handling, targets)) > len(list(paths.handlers(paths.instruction(offset))))
+
+
 class _Paths:
     """The control flow of one function. Instructions go by their offsets."""
 
@@ -98,7 +107,7 @@ class _Paths:
         self._table: Final = bytecode.exception_entries
         self._names: Final[dict[int, str]] = {each.offset: each.opname for each in bytecode}
         self._jumps: Final[dict[int, int]] = {it.offset: it.argval for it in bytecode if it.opcode in dis.hasjrel}
-        self._sources: Final = {each.offset: each.positions for each in bytecode}
+        self._sources: Final = {each.offset: (each.opname, each.positions) for each in bytecode}
         self._next: Final = dict(zip(self._names, list(self._names)[1:], strict=False))
         self.returns: Final = {at for at, name in self._names.items() if name in RETURNING}
         self.dismissals: Final = {at for at, name in self._names.items() if name == "POP_EXCEPT"}
@@ -107,12 +116,18 @@ class _Paths:
         """A frame may point at the cache behind its instruction."""
         return max(at for at in self._names if at <= offset)
 
-    def handlers(self, at: int) -> Iterator[int]:
-        """The innermost comes first."""
+    def targets(self, at: int) -> Iterator[int]:
+        """Where an exception goes from here, the innermost first."""
         while entry := next((each for each in self._table if each.start <= at < each.end), None):
             at = entry.target
-            if self._names[at] == "PUSH_EXC_INFO":
-                yield at
+            yield at
+
+    def handlers(self, at: int) -> Iterator[int]:
+        return (each for each in self.targets(at) if self._names[each] == "PUSH_EXC_INFO")
+
+    def ends_handling(self, target: int) -> bool:
+        """Python guards the body of each handler with code that restores the earlier exception."""
+        return self._names[target] == "COPY" and self._next[target] in self.dismissals
 
     def is_except(self, handler: int) -> bool:
         return self._names[self._next[handler]] != "WITH_EXCEPT_START"

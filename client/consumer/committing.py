@@ -19,6 +19,10 @@ if TYPE_CHECKING:
 _log: Final = logging.getLogger("barnabas.client")
 
 
+class OthersUnfinished(ConfigurationError):
+    """`send_offsets` was called beside other readers. That is never the fault of a record."""
+
+
 @checked_arguments
 class Committing(ConsumerParts[K, V]):
     """A part of `Consumer`."""
@@ -33,7 +37,7 @@ class Committing(ConsumerParts[K, V]):
         the partition; BrokerError; TimedOut; RecordsDropped.
         """
 
-        vouches = offsets is None and not is_interrupted() and not self._caller().is_in_signal_handler()
+        vouches = offsets is None and not self._is_cut_short()
         covered = self._reading.hands.vouched_for(self._caller()) if vouches else []
         for hand in covered:
             hand.batch = None
@@ -51,6 +55,11 @@ class Committing(ConsumerParts[K, V]):
             if hand.loop is None:
                 hand.known_end = End.WELL
         self._reading.settle()
+
+    def _is_cut_short(self) -> bool:
+        caller = self._caller()
+        is_failing = is_interrupted() or caller.is_in_signal_handler() or caller.serves_a_failing_task()
+        return is_failing or self._reading.hands.has_swallowed_error(caller)
 
     def with_epochs(self, offsets: Mapping[Place, int]) -> dict[Place, OffsetAndMetadata]:
         """Add leader epochs to offsets up to which this consumer has read.
@@ -85,9 +94,9 @@ class Committing(ConsumerParts[K, V]):
         self._reading.handed_out.check(f"group {self._group().identity[0]}")
         hands = self._reading.hands
         if any(hands.starts(hands.vouched_for(self._caller()))):
-            raise ConfigurationError(
+            raise OthersUnfinished(
                 "another task, thread or loop has unfinished records, so the transaction would not match its offsets: "
-                "read and commit in one task, or pass the offsets"
+                "read and commit in one task (use handle, not run), or pass the offsets"
             )
         return self.consumed(with_record_in_hand=True)
 

@@ -212,8 +212,8 @@ class Consumer(
             if error is None or error is self._handled_at_open:
                 if self._reading.hands.close(closer, trail) and self._commits_by_itself:
                     logging.getLogger("barnabas.client").warning(
-                        "the last records will be read again, because the program may have caught an error while it "
-                        "worked on them; call commit() when they are finished"
+                        "the last records will be read again, because the consumer cannot tell whether they are "
+                        "finished; call commit() when they are"
                     )
             else:
                 self._commits_at_close &= not RecordsDropped.is_reported_by(error)

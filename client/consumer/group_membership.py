@@ -250,7 +250,8 @@ class Membership:
             if self._session is not None:
                 await _call(self._config.on_revoked, places)
                 await self._session.leave()
-            self._is_closed, self.outputs.is_open = True, False
+            self._is_closed = True
+            self.outputs.close()
 
     async def _watch_user(self, session: GroupSession) -> None:
         """Leave the group if the user does not come back in time, so that others can take its partitions."""

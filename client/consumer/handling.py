@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from typing import Any, Final
 
 from barnabas.client.callers.frames import End, Loop
+from barnabas.client.consumer.committing import OthersUnfinished
 from barnabas.client.consumer.current_batch import BatchInHand
 from barnabas.client.consumer.hands import Hand
 from barnabas.client.consumer.parts import ConsumerParts
@@ -25,8 +26,8 @@ from barnabas.client.positions import ConsumerRecord
 from barnabas.client.producer.transactions import ProducerFenced
 
 _log: Final = logging.getLogger("barnabas.client")
-_ALWAYS_FATAL: Final = (ClientClosed, CommitFailed, ProducerFenced)
-"""These say that the program has lost its place, and would fail every later record too."""
+_ALWAYS_FATAL: Final = (ClientClosed, CommitFailed, OthersUnfinished, ProducerFenced)
+"""These would fail every later record too."""
 
 
 @contextmanager

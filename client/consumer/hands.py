@@ -15,8 +15,8 @@ from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.client.callers.caller import Caller
-from barnabas.client.callers.frames import End, Loop
-from barnabas.client.callers.paths import Caught, Trail, caught_between, only_fails
+from barnabas.client.callers.frames import GENERATORS, End, Loop
+from barnabas.client.callers.paths import Caught, Trail, caught_between, handles_exception, only_fails
 from barnabas.client.consumer.schedule import Schedule
 from barnabas.client.positions import Place
 
@@ -147,6 +147,17 @@ class Hands:
         failed, self._failed = self._failed, []
         return failed
 
+    def has_swallowed_error(self, caller: Caller) -> bool:
+        """Whether only an exception can have ended this caller's loop of reads, and it has left the `except`."""
+        hand = self.by_caller.get(caller.key)
+        if hand is None or hand.loop is not None or hand.has_error or hand.known_end is End.WELL:
+            return False
+        if not (now := caller.waits_at()) or not hand.trail or now[-1][0] is not hand.trail[-1][0]:
+            return False
+        if any(code.co_flags & GENERATORS for code, _ in hand.trail):  # it may only be suspended
+            return False
+        return caught_between(hand.trail, now) is Caught.SURELY and not any(handles_exception(*each) for each in now)
+
     def vouched_for(self, caller: Caller) -> list[Hand]:
         """The hands that this caller's commit covers."""
         keys = caller.principals()
@@ -163,9 +174,9 @@ class Hands:
         for hand in list(self.by_caller.values()):
             is_done = (end := hand.end()) is End.WELL or (end is End.NOT_YET and hand.caller.key is key)
             now = trail if hand.caller.key is key else ()
-            if is_done and hand.is_cut_short(now):
+            if is_done and (hand.is_cut_short(now) or hand.caller.is_in_doubt()):
                 has_doubts |= hand.loop is None
-            elif is_done and not hand.caller.is_in_doubt():
+            elif is_done:
                 self.release(hand)
         return has_doubts
 

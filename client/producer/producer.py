@@ -200,7 +200,7 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
         """Send one record and wait until it is acknowledged. Call it from several tasks to fill batches.
 
         Without `partition` the key chooses the partition; without a key, any partition is used. `timestamp` is in ms
-        or a datetime, by default now. Raises ClientError. If you cancel the call, the record is still sent.
+        or a datetime, by default now. Raises ClientError. If you cancel the call, the record may still be sent.
         """
         receipt = await self.send_soon(topic, value, key=key, headers=headers, partition=partition, timestamp=timestamp)
         return await receipt.wait()
@@ -262,7 +262,7 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
         if self._transactions is not None:
             self._check_may_send(begun)
         elif self._output is not None and sources.get() is not self._output.last_joined:
-            self._output.join()
+            self._output.join(sources.get())
         stamp = time.time_ns() // 1_000_000 if timestamp is None else timestamp_ms(timestamp)
         sending = None
         if self._spans is not None:
@@ -338,7 +338,7 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
         if self._transactions is not None:
             self._check_may_send(begun)
         elif self._output is not None and sources.get() is not self._output.last_joined:
-            self._output.join()
+            self._output.join(sources.get())
         sending = None if self._spans is None else self._spans.sending(topic, count=len(records.values))
         if sending is not None:
             records = records.with_headers(sending.headers)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Final, Protocol
 from weakref import WeakKeyDictionary, finalize
 
-from barnabas.client.callers.outputs import Output
+from barnabas.client.callers.outputs import Failure, Output
 from barnabas.client.callers.signals import note_loss
 from barnabas.client.errors import ClientError, RecordsDropped
 from barnabas.client.producer.producer_batch import Batch, InPieces, Written
@@ -22,7 +22,7 @@ class Event(Protocol):
 
 
 _log: Final = logging.getLogger("barnabas.client")
-_warnings: Final[WeakKeyDictionary[Event, finalize[..., Event]]] = WeakKeyDictionary()
+_warnings: Final[WeakKeyDictionary[Event, tuple[finalize[..., Event], Failure]]] = WeakKeyDictionary()
 """The pending warning for each failed batch, by the event that its receipts share."""
 
 
@@ -81,8 +81,10 @@ class Receipt:
 
 def noticed(ended: Event) -> None:
     """The program has got an error of the batch with this event, so it needs no warning."""
-    if (warning := _warnings.pop(ended, None)) is not None:
+    if (pending := _warnings.pop(ended, None)) is not None:
+        warning, failure = pending
         warning.detach()
+        failure.is_noticed = True
 
 
 class UnnoticedLosses:
@@ -106,7 +108,10 @@ class UnnoticedLosses:
             return
         note_loss(error)
         count = 0 if batch.given_up >= batch.count else _failed(batch)  # a cancelled wait has told the program
-        _warnings[ended] = finalize(ended, self._warn, place, count, str(error))
+        failure = Failure(str(error))
+        if count and self.output is not None:
+            self.output.has_failed(failure)
+        _warnings[ended] = finalize(ended, self._warn, place, count, failure.why), failure
 
     def add(self, count: int, why: object) -> None:
         self.count += count

@@ -106,7 +106,7 @@ class ShareTasks:
             for session in self._acquiring.held.sessions.values():
                 self._end_session(session.node, ClientClosed("the consumer closed before the broker answered"))
             self._log_news(inf)
-            self.outputs.is_open = False
+            self.outputs.close()
             if self._member.may_be_known and self.failure is None:
                 # Without this, the group drops the member after its session timeout.
                 with trio.move_on_after(_FAREWELL_PATIENCE), suppress(ClientError, ConnectionLost):

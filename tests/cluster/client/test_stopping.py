@@ -160,6 +160,8 @@ def work(got):
 
 GENERATOR = "async def records():\n async for each in consumer: yield each\nkept = records()\n"
 READERS = {
+    "try:\n while True: work(await anext(consumer))\nexcept KeyError: pass\nfinally: await consumer.commit()": 2,
+    "try:\n while True: work(await anext(consumer))\nexcept KeyError: await consumer.commit()": 3,
     "try:\n while True: work(await consumer.read(1, 99))\nexcept KeyError: pass": 2,
     "try:\n while work(await anext(consumer)): pass\nexcept KeyError: pass": 2,
     "with suppress(KeyboardInterrupt):\n await consumer.next_columns()\n raise KeyboardInterrupt": 0,
@@ -247,3 +249,55 @@ def test_the_close_completes_a_commit_that_the_reader_has_held_back(bootstrap, t
         pool.submit(consumer.commit).result()
         record.offset / divisor
     assert committed(bootstrap, topic) == divisor
+
+
+def test_no_commit_passes_a_record_that_a_pool_has_sent(bootstrap, topic):
+    with (
+        blocking.Producer(bootstrap, linger=1000) as producer,
+        member(blocking, bootstrap, topic) as consumer,
+        ThreadPoolExecutor() as pool,
+    ):
+        receipt = pool.submit(producer.send_soon, topic, next(consumer).value).result()
+        consumer.commit()
+        assert receipt.ended
+
+
+@pytest.mark.parametrize("through", [asyncio.shield, asyncio.gather, lambda call: asyncio.wait_for(call, 99)])
+def test_a_commit_in_finally_knows_the_error_of_the_task_that_waits_for_it(bootstrap, topic, through):
+    async def main():
+        async with member(aio, bootstrap, topic, enable_auto_commit=False) as consumer:
+            async for record in consumer:
+                try:
+                    work(record)
+                finally:
+                    await through(consumer.commit())
+
+    with pytest.raises(KeyError):
+        asyncio.run(main())
+    assert committed(bootstrap, topic) == 2
+
+
+def test_nobody_knows_whether_the_records_that_a_pool_has_returned_are_finished(bootstrap, topic):
+    with member(blocking, bootstrap, topic) as consumer, ThreadPoolExecutor() as pool:
+        for _ in range(3):
+            pool.submit(consumer.read, 1, 99).result()
+    assert committed(bootstrap, topic) == 2
+
+
+def test_a_handler_may_close_its_blocking_consumer(bootstrap, topic):
+    with member(blocking, bootstrap, topic) as consumer, pytest.raises(client.ClientClosed):
+        consumer.run(lambda record: record.offset == 2 and consumer.close())
+    assert committed(bootstrap, topic) == 2
+
+
+def test_a_refused_send_offsets_ends_the_run_and_makes_no_dead_letter(bootstrap, topic):
+    def handler(record):
+        with producer.transaction():
+            producer.send_offsets(consumer)
+
+    with (
+        blocking.Producer(bootstrap, transactional_id=topic) as producer,
+        member(blocking, bootstrap, topic, enable_auto_commit=False) as consumer,
+        pytest.raises(client.ConfigurationError, match="handle"),
+    ):
+        consumer.run(handler, f"{topic}-dead")

@@ -228,3 +228,17 @@ async def test_a_close_says_when_doubt_holds_the_last_read_back(cluster, caplog,
                 pass
     assert await committed(cluster) == [0]
     assert "call commit()" in caplog.text
+
+
+async def test_no_commit_passes_a_failure_whose_receipt_is_still_unchecked(brokers, cluster, autojump_clock):
+    async with Producer(cluster, delivery_timeout=1) as producer, member(cluster) as consumer:
+        await consumer.next_batch()
+        brokers.create("out", [-1])
+        receipt = await producer.send_soon("out", b"v")
+        await consumer.read(max_wait=50)
+        with pytest.raises(TimedOut, match="receipt"):
+            await consumer.commit()
+        assert await committed(cluster) == []
+        with pytest.raises(TimedOut):
+            await receipt.wait()
+    assert await committed(cluster) == [6]
