@@ -8,9 +8,18 @@ from enum import IntEnum
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.delta import MetadataDelta
-from barnabas.metadata.features import KRAFT_VERSION, METADATA_VERSION, NEW_CLUSTER_LEVELS, SUPPORTED
-from barnabas.metadata.records import ConfigRecord, FeatureLevelRecord, FeatureRange, MetadataRecord, ResourceType
+from barnabas.metadata.features import BARNABAS_VERSION, KRAFT_VERSION, METADATA_VERSION, NEW_CLUSTER_LEVELS, SUPPORTED
+from barnabas.metadata.records import (
+    ConfigRecord,
+    FeatureLevelRecord,
+    FeatureRange,
+    MetadataRecord,
+    PartitionChangeRecord,
+    ResourceType,
+)
+from barnabas.metadata.tiered_topics import is_tiered
 from barnabas.metadata.topic_configs import MIN_INSYNC_REPLICAS, effective_config
+from barnabas.metadata.uploads import UNKNOWN_UPLOADS
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.update_features import UpdateFeaturesRequest, UpdateFeaturesResponse
 from barnabas.replicated.runtime import Result
@@ -59,7 +68,17 @@ def handle_update_features(
         response.results.append(
             UpdateFeaturesResponse.UpdatableFeatureResult(feature=update.feature, error_message=None)
         )
-    return Result([] if request.validate_only else records, response)
+    is_fourth = FeatureLevelRecord(name=BARNABAS_VERSION, feature_level=1) in records
+    marks = list(_unknown_uploads(state)) if is_fourth else []
+    return Result([] if request.validate_only else [*marks, *records], response, atomic=not marks)
+
+
+def _unknown_uploads(state: ControllerState) -> Iterator[MetadataRecord]:
+    """From now on, a partition without a bucket and without this mark has uploaded nothing."""
+    for topic in state.image.topics:
+        for each in topic if is_tiered(state.image.configs.of_topic(topic.name)) else ():
+            if not (each.bucket or each.blank):
+                yield PartitionChangeRecord(partition_id=each.index, topic_id=each.topic_id, uploaded=UNKNOWN_UPLOADS)
 
 
 def _update(state: ControllerState, name: str, level: int, kind: int) -> Iterator[MetadataRecord]:

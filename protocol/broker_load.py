@@ -121,14 +121,20 @@ class Heartbeat(BrokerHeartbeatRequest, kw_only=True):
         )
 
     class Bucket(Struct, kw_only=True):
-        """A partition whose bucket is not the one that the metadata names."""
+        """A partition whose bucket or uploads are not those that the metadata names."""
 
         topic_id: bytes = ZERO_UUID
         partition_index: int = 0
         url: str = ""
+        sequence: int = 0
+        last_epoch: int = -1
+        end: int = 0
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic_id", "uuid", _ALL, None, None, -1, ZERO_UUID, False, True),
             ("partition_index", "int32", _ALL, None, None, -1, 0, False, True),
             ("url", "string", _ALL, None, None, -1, "", False, True),
+            ("sequence", "int64", _ALL, None, None, -1, 0, False, True),
+            ("last_epoch", "int32", _ALL, None, None, -1, -1, False, True),
+            ("end", "int64", _ALL, None, None, -1, 0, False, True),
         )

@@ -26,7 +26,7 @@ from barnabas.server.listeners.node_connections import connect_node
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.first_records import FirstRecords
-    from barnabas.broker.partitions.used_buckets import UsedBuckets
+    from barnabas.broker.partitions.used_buckets import UsedBucket, UsedBuckets
     from barnabas.metadata.cluster import BrokerRegistration
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
@@ -104,7 +104,7 @@ class LifecycleDriver:
         self._load = load
         self._rooms: Callable[[], dict[bytes, int]] = dict
         self._written: Callable[[], Sequence[PartitionKey]] = tuple
-        self._buckets: Callable[[], Sequence[tuple[PartitionKey, str]]] = tuple
+        self._buckets: Callable[[], Sequence[tuple[PartitionKey, UsedBucket]]] = tuple
         self._load_from = NOTHING_WANTED
         """The part of that report that the controller wants next."""
         self._request_timeout = request_timeout
@@ -161,7 +161,7 @@ class LifecycleDriver:
         self._wake()
 
     def report(self, first_records: FirstRecords, buckets: UsedBuckets, rooms: Callable[[], dict[bytes, int]]) -> None:
-        """From now on, report first records and new buckets at once, and the room in each log directory."""
+        """From now on, report first records and uploads at once, and the room in each log directory."""
         self._rooms = rooms
         self._written = first_records.written
         self._buckets = buckets.news
@@ -309,8 +309,8 @@ class LifecycleDriver:
             load=None if self._load_from == NOTHING_WANTED else self._load(self._load_from),
             written=[Heartbeat.Written(topic_id=topic, partition_index=index) for topic, index in self._written()],
             buckets=[
-                Heartbeat.Bucket(topic_id=topic, partition_index=index, url=url)
-                for (topic, index), url in self._buckets()
+                Heartbeat.Bucket(topic_id=topic, partition_index=index, url=url, **uploaded._asdict())
+                for (topic, index), (url, uploaded) in self._buckets()
             ],
             rooms=[Heartbeat.Room(directory_id=directory, size=size) for directory, size in self._rooms().items()],
         )

@@ -63,18 +63,21 @@ class LogStarts:
         effect, or the replica is closed.
         """
         log = partition.log
+        move = partial(self._move_to, partition, offset, then, is_doubted=log.ordered_start.doubts_leader)
         if offset > log.log_start_offset and (partition.topic == SHARE_STATE_TOPIC or not log.recovery_point):
-            self._sync_then(partition, partial(self._move_to, partition, offset, then))
+            self._sync_then(partition, move)
         else:
-            self._move_to(partition, offset, then)
+            move()
 
-    def _move_to(self, partition: Partition, offset: int, then: Callable[[], None]) -> None:
+    def _move_to(self, partition: Partition, offset: int, then: Callable[[], None], *, is_doubted: bool) -> None:
         log = partition.log
         if partition.error or not log.log_start_offset < offset <= log.log_end_offset:
             then()
             return
         try:
-            if log.may_be_tiered:
+            if log.may_be_tiered and is_doubted:
+                log.ordered_start.doubt(max(offset, log.ordered_start.doubted))
+            elif log.may_be_tiered:
                 log.ordered_start.move_to(max(offset, log.ordered_start.offset))
             if offset == log.log_end_offset:
                 log.roll(self._wall_clock_ms())  # otherwise the last segment would still use its disk space
@@ -96,7 +99,7 @@ class LogStarts:
             self._logs.decide_start(partition.log, offset)
         checkpoint = self._logs.prepare_start_checkpoint(partition.log for partition in moves)
         failures: list[StorageError] = []
-        orders = [partition.log.ordered_start for partition in moves if partition.log.ordered_start.offset]
+        orders = [order for each in moves if (order := each.log.ordered_start).offset or order.doubted]
         self._writing = True
 
         def write() -> None:

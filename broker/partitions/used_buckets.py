@@ -1,4 +1,4 @@
-"""Tells the controller in which bucket a partition has its head. Heartbeats repeat this until the metadata shows it.
+"""Tells the controller of a partition's bucket and uploads. Heartbeats repeat this until the metadata has it.
 
 Without this, a leader that has lost its disk could not tell a wrong bucket from a partition that has uploaded nothing.
 """
@@ -7,13 +7,22 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from itertools import islice
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from barnabas.metadata.uploads import NO_UPLOADS, Uploaded
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
-    from barnabas.metadata.topics import PartitionKey
+    from barnabas.metadata.topics import PartitionImage, PartitionKey
 
 _MOST_IN_HEARTBEAT: Final = 500
+
+
+class UsedBucket(NamedTuple):
+    """The default stands for a partition without remote records."""
+
+    url: str = ""
+    uploaded: Uploaded = NO_UPLOADS
 
 
 class UsedBuckets:
@@ -21,23 +30,23 @@ class UsedBuckets:
 
     def __init__(self) -> None:
         self.on_news: Callable[[], None] = lambda: None
-        self._urls: dict[Partition, str] = {}
+        self._news: dict[Partition, UsedBucket] = {}
 
-    def report(self, partition: Partition, url: str) -> None:
-        """An empty URL says that the topic has given up its remote records."""
-        if self._urls.get(partition) != url:
-            self._urls[partition] = url
+    def report(self, partition: Partition, used: UsedBucket) -> None:
+        """The metadata lacks this."""
+        if self._news.get(partition) != used:
+            self._news[partition] = used
             self.on_news()
 
-    def heed(self, partition: Partition, url: str) -> None:
-        """The metadata has this URL."""
-        if self._urls.get(partition) == url:
+    def heed(self, partition: Partition, state: PartitionImage) -> None:
+        """The metadata has changed."""
+        if self._news.get(partition) == (state.bucket, state.uploaded):
             self.forget(partition)
 
     def forget(self, partition: Partition) -> None:
         """There is nothing to report."""
-        self._urls.pop(partition, None)
+        self._news.pop(partition, None)
 
-    def news(self) -> list[tuple[PartitionKey, str]]:
+    def news(self) -> list[tuple[PartitionKey, UsedBucket]]:
         """For the next heartbeat."""
-        return [(partition.key, url) for partition, url in islice(self._urls.items(), _MOST_IN_HEARTBEAT)]
+        return [(partition.key, used) for partition, used in islice(self._news.items(), _MOST_IN_HEARTBEAT)]

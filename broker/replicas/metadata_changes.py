@@ -17,6 +17,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.logs.disk_space import roomiest
+from barnabas.broker.logs.inherited_starts import judge_leader, judge_start
 from barnabas.broker.partitions.mirrored import due_cut
 from barnabas.broker.partitions.partition import Partition
 from barnabas.metadata.image import EMPTY_IMAGE
@@ -92,6 +93,7 @@ class ReplicaChanges:
         self._count_isr_change(partition, state)
         try:
             manager.before_leading(partition)
+            partition.log.ordered_start.doubts_leader = False
             self._maybe_cut_mirror(partition, state)
             new_epoch = partition.become(state, manager.clock())
         except StorageError as error:
@@ -128,6 +130,7 @@ class ReplicaChanges:
         partition = self._hosted_or_new(state)
         if partition is None or partition.error:
             return
+        judge_leader(partition.log, state.leader, manager.metadata.image)
         was_in_sync = self._broker_id in partition.follower.isr
         manager.certain_ends.heed(state)
         new_epoch = partition.become(state, manager.clock())
@@ -250,7 +253,7 @@ class ReplicaChanges:
         partition = manager.by_id.get(state.topic_id, {}).get(state.index)
         if partition is not None and not partition.error:
             manager.first_records.heed(partition, is_blank=state.blank)
-            manager.used_buckets.heed(partition, state.bucket)
+            manager.used_buckets.heed(partition, state)
             held = manager.logs.directory_of(partition.log).directory_id
             if state.directory(self._broker_id) != held:
                 manager.directory_assignments.assign(state.key, held)
@@ -268,6 +271,7 @@ class ReplicaChanges:
             found = None
         if found is not None:
             found.config = manager.log_config(topic)
+            judge_start(found, self._image)
             return found
         directory_id = state.directory(self._broker_id) or ZERO_UUID
         is_copy = self._broker_id not in state.isr and (state.is_reassigning or self._broker_id in state.lost_replicas)

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec import UNSET
 from msgspec.structs import replace
 
+from barnabas.broker.tiering.known_bucket import WrongBucket, lacks_uploaded
 from barnabas.broker.tiering.local_retention import (
     LastCopy,
     first_last_copy,
@@ -30,6 +31,7 @@ from barnabas.broker.tiering.local_retention import (
 from barnabas.broker.tiering.resources import Superseded
 from barnabas.broker.tiering.uploads import new_name, segments_after, upload, upload_again
 from barnabas.metadata.records import LeaderRecoveryState
+from barnabas.metadata.uploads import Uploaded
 from barnabas.runtime.logging import get_logger
 from barnabas.server.remote_batches import producers_before, read_batches
 from barnabas.storage.producers.state import ProducerStates
@@ -48,16 +50,6 @@ if TYPE_CHECKING:
     from barnabas.storage.remote.segments import RemoteSegment
 
 logger = get_logger("barnabas.broker.tiering")
-
-
-class UnprovenBucket(Exception):
-    """Neither the log nor the metadata shows that this bucket has all that was uploaded."""
-
-    def __init__(self, url: str, known_url: str) -> None:
-        super().__init__(
-            f"the partition has records in {known_url}, and {url} may be an outdated copy: bring back the earlier URL"
-            " until the partition works, or restore the topic from the copy under another name"
-        )
 
 
 def _may_span_cut(partition: Partition, cut_offset: int) -> bool:
@@ -82,10 +74,13 @@ def must_await_bucket(partition: Partition, image: MetadataImage, *, has_just_le
         return True
     if has_just_led:
         return False
+    uploaded = Uploaded(*state.uploaded)
+    may_have_head = bool(state.bucket or log.local_starts or log.ordered_start.doubted)
     return (
         state.leader_recovery_state == LeaderRecoveryState.RECOVERING
         or (len(state.isr) == 1 and end in (0, log.doubtful_end))
-        or (log.certain_start < log.log_start_offset and bool(state.bucket or log.local_starts))
+        or (log.certain_start < log.log_start_offset and may_have_head)
+        or (not is_at_cut and lacks_uploaded(partition, uploaded))
         or (log.has_remote_part and bool(open_before(log.producers, log.local_start_offset)))
         or _may_span_cut(partition, mirror.cut_offset)
     )
@@ -128,7 +123,8 @@ class Continuation:
     async def run(self, head: Head, known_url: str) -> Head:
         """Take the steps that are needed, and return the head after them."""
         partition, log = self._partition, self._partition.log
-        settle_start(partition, head)
+        await settle_start(self._resources, self._remote, head)
+        self._check()
         if not head.sequence:
             return head
         mirror = self._resources.context.image().mirrors.partition(*partition.key)
@@ -139,7 +135,11 @@ class Continuation:
         is_short = is_behind or (partition.awaits_bucket and log.log_end_offset in (0, log.short_end))
         if is_short and known_url not in ("", self._remote.bucket.url):
             partition.awaits_bucket = True
-            raise UnprovenBucket(self._remote.bucket.url, known_url)
+            raise WrongBucket(
+                f"the partition has records in {known_url}, and {self._remote.bucket.url} may be an outdated copy:"
+                " bring back the earlier URL until the partition works, or restore the topic from the copy under"
+                " another name"
+            )
         if head.reopened_from is not UNSET and not is_cut:
             return await self._reopen(head, head.reopened_from, is_behind=is_behind)
         if not is_cut and head.log.end < log.local_start_offset and _may_span_cut(partition, mirror.cut_offset):

@@ -39,7 +39,7 @@ class Descriptions:
             wanted = _describe(image, topic_id)
             if wanted is None or self.is_current(topic_id):
                 return
-            name = f"{topic_folder(self._cluster_id, topic_id)}/{TOPIC}"
+            name = self._name(topic_id)
             found, version = await self._read(name)
             is_newer = found is not None and (found.metadata_epoch, found.metadata_offset) > (image.epoch, image.offset)
             if found is not None and is_newer and found.deleted:
@@ -48,6 +48,14 @@ class Descriptions:
                 await self._bucket.swap(name, encode(dated(wanted, image)), version)
             if topic_id in self._locks:
                 self._written[topic_id] = wanted
+
+    async def exists(self, topic_id: bytes) -> bool:
+        """Whether the bucket has a description of the topic. Raises BucketError."""
+        _, version = await self._read(self._name(topic_id))
+        return version is not None
+
+    def _name(self, topic_id: bytes) -> str:
+        return f"{topic_folder(self._cluster_id, topic_id)}/{TOPIC}"
 
     async def _read(self, name: str) -> tuple[TopicDescription | None, str | None]:
         try:

@@ -14,6 +14,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import trio
 
 from barnabas.broker.tiering.continuing import Continuation
+from barnabas.broker.tiering.known_bucket import (
+    WrongBucket,
+    bucket_to_report,
+    check_head,
+    known_bucket,
+    may_lack_unreported,
+)
 from barnabas.broker.tiering.later_epochs import Fenced, ask_for_later_epoch
 from barnabas.broker.tiering.local_retention import (
     LastCopy,
@@ -23,6 +30,7 @@ from barnabas.broker.tiering.local_retention import (
     move_start,
     next_local_start,
     replica_of,
+    retained_start,
     synced,
 )
 from barnabas.broker.tiering.remote_log import REMOTE_ERRORS
@@ -31,8 +39,6 @@ from barnabas.broker.tiering.uploads import (
     due_segment,
     is_settled,
     new_name,
-    outline,
-    segments_after,
     upload,
     upload_again,
 )
@@ -45,11 +51,12 @@ from barnabas.storage.remote.decisions import MissingRecords
 from barnabas.storage.remote.documents import encode
 from barnabas.storage.remote.head import Head
 from barnabas.storage.remote.lineage import between, joined
-from barnabas.storage.remote.names import HEAD, index_key, log_key, page_key
-from barnabas.storage.remote.schedule import oldest_retained_timestamp, retained_from
+from barnabas.storage.remote.names import index_key, log_key, page_key
+from barnabas.storage.remote.schedule import oldest_retained_timestamp
 from barnabas.storage.remote.segments import Page, PageNeeded, Pages, full_page
 
 if TYPE_CHECKING:
+    from barnabas.broker.partitions.used_buckets import UsedBucket
     from barnabas.broker.tiering.remote_log import RemoteLog
     from barnabas.storage.segments.segment import Segment
 
@@ -59,16 +66,6 @@ _RECORDING_SECONDS: Final = 5.0
 
 Commit = Callable[[Head], Head]
 """Adds objects that are whole in the bucket to the head that has announced them."""
-
-
-class MissingHead(Exception):
-    """The metadata says that the partition has a head, and this broker's bucket has none."""
-
-    def __init__(self, remote: RemoteLog, known_url: str) -> None:
-        super().__init__(
-            f"the partition has records in {known_url}, but {remote.bucket.url} has no {remote.name_of(HEAD)}: bring"
-            " back the objects or the earlier URL, or give the records up by turning the topic's tiering off"
-        )
 
 
 class UnrecordedBucket(Exception):
@@ -129,8 +126,8 @@ class Leadership:
     async def work(self) -> None:
         """Take steps until nothing is left to do now.
 
-        Raises Superseded, Fenced, MissingHead, MissingRecords, LastCopy, UnprovenBucket, UnrecordedBucket, StorageError
-        and the errors of a `RemoteLog`.
+        Raises Superseded, Fenced, WrongBucket, MissingRecords, LastCopy, UnrecordedBucket, StorageError and the
+        errors of a `RemoteLog`.
         """
         self.awaited = self._failed_deletion = None
         is_done = False
@@ -176,12 +173,12 @@ class Leadership:
 
     async def _until_recorded(self) -> None:
         context, url = self._resources.context, self._remote.bucket.url
-        if self._known_url() == url or not context.image().features.has_release(Release.FOURTH):
+        if self._known().url == url or not context.image().features.has_release(Release.FOURTH):
             return  # the controllers of 83a94840 record no bucket
         with trio.move_on_after(_RECORDING_SECONDS):
-            await context.cache.wait_until(lambda _: self._known_url() == url)
+            await context.cache.wait_until(lambda _: self._known().url == url)
         self._check()
-        if self._known_url() != url:
+        if self._known().url != url:
             raise UnrecordedBucket(url)
 
     async def _delete_expired(self, head: Head) -> bool:
@@ -199,22 +196,15 @@ class Leadership:
         return False
 
     def report_bucket(self) -> None:
-        """Let the metadata know where the head is."""
-        partition, head, known = self._partition, self._remote.head, self._known_url()
-        url = self._remote.bucket.url if head is not None and head.sequence else known
-        is_fitted = head and head.leader_epoch == self.epoch and head.log.end >= partition.log.local_start_offset
-        if known and (partition.awaits_bucket or not is_fitted):
-            url = known  # another bucket counts only once its head has been fitted to a whole log
-        if gives_up_remote_records(partition.log.config):
-            url = ""
-        if url == known:
-            self._resources.replicas.used_buckets.forget(partition)
+        """Let the metadata know where the head is, and where it ends."""
+        known = self._known()
+        if (used := bucket_to_report(self._remote, known)) == known:
+            self._resources.replicas.used_buckets.forget(self._partition)
         else:
-            self._resources.replicas.used_buckets.report(partition, url)
+            self._resources.replicas.used_buckets.report(self._partition, used)
 
-    def _known_url(self) -> str:
-        state = self._resources.context.image().topics.partition(*self._partition.key)
-        return "" if state is None else state.bucket
+    def _known(self) -> UsedBucket:
+        return known_bucket(self._partition, self._resources.context.image())
 
     def stop_waiting(self) -> None:
         """The leader may serve."""
@@ -234,18 +224,29 @@ class Leadership:
         partition = self._partition
         head = await self._remote.read_head()
         self._check()
+        known = self._known()
         if decisions.is_fenced(head, self.epoch):
             await ask_for_later_epoch(self._resources, partition, head.leader_epoch)
             raise Fenced(self._remote.folder, head.leader_epoch, self.epoch)
         if partition.log.config.remote_storage_enable:
-            known = self._known_url()
-            if known and not head.sequence and (partition.awaits_bucket or known != self._remote.bucket.url):
-                raise MissingHead(self._remote, known)
-            head = await Continuation(self._resources, self._remote, self._check).run(head, known)
+            check_head(self._remote, head, known)
+            if not head.sequence and may_lack_unreported(partition, self._resources.context.image()):
+                await self._check_topic()
+            head = await Continuation(self._resources, self._remote, self._check).run(head, known.url)
         self._complete_epochs(head)
-        self.report_bucket()
         self.stop_waiting()
+        self.report_bucket()
         return head
+
+    async def _check_topic(self) -> None:
+        """Every release describes a topic in the bucket before its first upload."""
+        is_described = await self._resources.descriptions.exists(self._partition.topic_id)
+        self._check()
+        if not is_described:
+            raise WrongBucket(
+                f"{self._remote.bucket.url} has nothing of this topic, and the earlier release did not record where it"
+                " uploaded: correct the URL, or if it is right, turn the topic's tiering off and on"
+            )
 
     def _complete_epochs(self, head: Head) -> None:
         """If the epochs' file was damaged, the log knows only those of its local segments."""
@@ -272,9 +273,7 @@ class Leadership:
         head = decisions.aligned(head, replica_of(partition), pages, is_trusted=trusted)
         if (oldest := oldest_retained_timestamp(config, now_ms)) is not None:
             head = decisions.without_expired_lineages(head, oldest)
-        local = [outline(segment, head.log.end, end) for segment, end in segments_after(log, head.log.end)]
-        is_mirror = partition.mirror is not None
-        retained = head.log.start if is_mirror else retained_from(head.log, local, config, now_ms, pages)
+        retained = retained_start(partition, head, now_ms, pages)
         start = retained if retained <= partition.high_watermark else head.log.start
         return Plan(start, decisions.trimmed(head, pages))
 

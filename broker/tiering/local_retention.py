@@ -11,19 +11,21 @@ import trio
 from msgspec import UNSET
 
 from barnabas.broker.restore.leader_claims import is_claimed
-from barnabas.broker.tiering.resources import Resources, Superseded
+from barnabas.broker.tiering.resources import Resources, Superseded, check_unchanged
+from barnabas.broker.tiering.uploads import outline, segments_after
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import Disk, StorageError
 from barnabas.storage.log.retention import locally_expired_segments
 from barnabas.storage.remote.decisions import Replica, covered_end
 from barnabas.storage.remote.lineage import between, joined
+from barnabas.storage.remote.schedule import retained_from
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.tiering.remote_log import RemoteLog
     from barnabas.storage.config import LogConfig
     from barnabas.storage.remote.head import Head, History
-    from barnabas.storage.remote.segments import RemoteSegment
+    from barnabas.storage.remote.segments import Pages, RemoteSegment
 
 logger = get_logger("barnabas.broker.tiering")
 
@@ -55,10 +57,28 @@ def is_trusted(head: Head, leader_epoch: int) -> bool:
     return not is_claimed(leader_epoch, head.leader_epoch)
 
 
-def settle_start(partition: Partition, head: Head) -> None:
-    """Take back the bucket's records before the log's start, unless they were given up. Raises StorageError."""
-    log = partition.log
-    start = max(log.certain_start, head.log.start)
+def retained_start(partition: Partition, head: Head, now_ms: int, pages: Pages) -> int:
+    """The log's start after retention over both tiers. Raises PageNeeded and StorageError."""
+    if partition.mirror is not None:
+        return head.log.start
+    local = [outline(segment, head.log.end, end) for segment, end in segments_after(partition.log, head.log.end)]
+    return retained_from(head.log, local, partition.log.config, now_ms, pages)
+
+
+async def settle_start(resources: Resources, remote: RemoteLog, head: Head) -> None:
+    """Take back the bucket's records before the log's start, unless they were given up or have expired.
+
+    Raises Superseded, StorageError and the errors of a `RemoteLog`.
+    """
+    partition, log, generation = remote.partition, remote.partition.log, remote.partition.log.generation
+    if not head.sequence or log.certain_start == log.log_start_offset:
+        return
+
+    def first_kept(pages: Pages) -> int:
+        check_unchanged(partition, generation)
+        return max(log.certain_start, retained_start(partition, head, resources.now_ms(), pages))
+
+    start = await remote.with_pages(first_kept)
     if start < min(log.log_start_offset, head.log.end):
         logger.warning(
             "a log takes back its start from the bucket",
@@ -70,7 +90,7 @@ def settle_start(partition: Partition, head: Head) -> None:
         log.regain_start(start, joined(between(head.log.epochs, start, log.log_start_offset), log.epochs.entries()))
         if partition.leader is not None:
             partition.leader.start_offset = start
-    elif head.sequence and log.certain_start < log.log_start_offset:
+    elif log.certain_start < log.log_start_offset:
         log.ordered_start.move_to(log.log_start_offset)
 
 

@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from barnabas.broker.tiering.continuing import UnprovenBucket, must_await_bucket
+from barnabas.broker.tiering.continuing import must_await_bucket
+from barnabas.broker.tiering.known_bucket import WrongBucket
 from barnabas.broker.tiering.later_epochs import Fenced
-from barnabas.broker.tiering.leadership import Leadership, MissingHead, UnrecordedBucket
+from barnabas.broker.tiering.leadership import Leadership, UnrecordedBucket
 from barnabas.broker.tiering.local_retention import (
     LastCopy,
     delete_expired,
@@ -206,7 +207,7 @@ class TieredReplica:
                 async with resources.requests:
                     head = await self.remote.read_head()
                 if not partition.error:
-                    settle_start(partition, head)
+                    await settle_start(resources, self.remote, head)
                     await delete_expired(resources, self.remote, head)
                 if not partition.error and next_local_start(partition, None, resources.now_ms()) is not None:
                     await check_same_bucket(resources, self.remote, head)
@@ -217,10 +218,9 @@ class TieredReplica:
         except (
             *REMOTE_ERRORS,
             LastCopy,
-            MissingHead,
             MissingRecords,
             OtherBucket,
-            UnprovenBucket,
+            WrongBucket,
             UnrecordedBucket,
             CorruptIndex,
         ) as error:

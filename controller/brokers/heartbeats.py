@@ -97,8 +97,13 @@ def _written(state: ControllerState, request: BrokerHeartbeatRequest) -> list[Pa
 def _used_buckets(state: ControllerState, request: BrokerHeartbeatRequest) -> Iterator[PartitionChangeRecord]:
     for each in request.buckets if isinstance(request, Heartbeat) else ():
         partition = state.image.topics.partition(each.topic_id, each.partition_index)
-        if partition is not None and partition.leader == request.broker_id and partition.bucket != each.url:
-            yield PartitionChangeRecord(partition_id=partition.index, topic_id=partition.topic_id, bucket=each.url)
+        if partition is None or partition.leader != request.broker_id:
+            continue
+        uploaded = each.sequence, each.last_epoch, each.end
+        if (partition.bucket, partition.uploaded) != (each.url, uploaded):
+            yield PartitionChangeRecord(
+                partition_id=partition.index, topic_id=partition.topic_id, bucket=each.url, uploaded=uploaded
+            )
 
 
 def _load(request: BrokerHeartbeatRequest) -> Heartbeat.LoadPart | None:

@@ -29,6 +29,7 @@ from barnabas.metadata.mirror_records import (
     MirrorTopicRecord,
     RemoveMirrorLinkRecord,
 )
+from barnabas.metadata.uploads import NO_UPLOADS
 
 NO_LEADER = -1
 NO_LEADER_CHANGE = -2
@@ -136,7 +137,7 @@ class TopicRecord(msgspec.Struct, frozen=True, kw_only=True):
 class PartitionRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The whole state of a partition.
 
-    `directories` holds one directory id for each of `replicas`, in the same order. Kafka does not have the last seven
+    `directories` holds one directory id for each of `replicas`, in the same order. Kafka does not have the last eight
     fields. `emptied` are the replicas that restarted from scratch on another disk and have not been in sync since.
     `removed` are the brokers that lost their replica in a reassignment, so that they delete its log even if they were
     down at the time. `balancer_rate` is nonzero during a reassignment that the balancer began: each broker may copy
@@ -168,6 +169,8 @@ class PartitionRecord(msgspec.Struct, frozen=True, kw_only=True):
     cuts: tuple[tuple[int, int], ...] = ()
     """Where the log's end may have moved back: see `log_cuts.py`."""
     bucket: str = ""
+    uploaded: tuple[int, int, int] = NO_UPLOADS
+    """See `uploads.py`."""
 
 
 class ConfigRecord(msgspec.Struct, frozen=True, kw_only=True):
@@ -208,6 +211,7 @@ class PartitionChangeRecord(msgspec.Struct, frozen=True, kw_only=True):
     blank: bool | None = None
     cuts: tuple[tuple[int, int], ...] | None = None
     bucket: str | None = None
+    uploaded: tuple[int, int, int] | None = None
 
 
 class RemoveTopicRecord(msgspec.Struct, frozen=True, kw_only=True):

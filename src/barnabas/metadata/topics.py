@@ -29,6 +29,7 @@ from barnabas.metadata.records import (
     PartitionRecord,
     TopicRecord,
 )
+from barnabas.metadata.uploads import NO_UPLOADS
 
 _T = TypeVar("_T")
 
@@ -63,6 +64,8 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """Whether it is known that the partition has never had a record."""
     bucket: str = ""
     """The URL of the bucket that has its remote records, if it has any."""
+    uploaded: tuple[int, int, int] = NO_UPLOADS
+    """See `uploads.py`."""
     number: int
     """The partition's place in this node's bitmaps. Other nodes may give it another, so `==` ignores it."""
 
@@ -96,6 +99,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             cancelled=record.cancelled,
             blank=record.blank,
             bucket=record.bucket,
+            uploaded=record.uploaded,
             number=number,
         )
 
@@ -122,6 +126,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             cancelled=self.cancelled,
             blank=self.blank,
             bucket=self.bucket,
+            uploaded=self.uploaded,
         )
 
     def merge(self, change: PartitionChangeRecord) -> PartitionImage:
@@ -152,6 +157,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             cancelled=_changed(change.cancelled, self.cancelled),
             blank=_changed(change.blank, self.blank),
             bucket=_changed(change.bucket, self.bucket),
+            uploaded=_changed(change.uploaded, self.uploaded),
             number=self.number,
         )
 

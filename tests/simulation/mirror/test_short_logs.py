@@ -8,9 +8,11 @@ import trio
 from barnabas.broker.partitions.used_buckets import UsedBuckets
 from barnabas.client.admin import TOPIC, Admin
 from barnabas.operations.api import tier_status
-from tests.simulation.mirror.sites import PATIENCE, play
+from tests.simulation.mirror.sites import PATIENCE, Site, play
 from tests.simulation.mirror.test_copies import PLACE, in_two_clusters, trim, values, write
 from tests.simulation.mirror.test_tiered_sites import SETTINGS, offload_all, roll
+from tests.simulation.scripted.controllers.restored import copy_of
+from tests.simulation.scripted.script import play as play_alone
 from tests.simulation.scripted.script import until
 from tests.simulation.world.anatomy import replicas_of
 from tests.simulation.world.bucket import URL
@@ -111,7 +113,7 @@ def test_a_short_leader_does_not_go_on_from_a_copy_of_its_bucket(kept):
         await upload(site, b"b", b"c")
         with mock.patch.multiple(objects, url="file:///copy", contents=outdated):
             await restart_without(site, segments_from(kept))
-            assert "may be an outdated copy" in await complaint(site)
+            assert "an outdated copy" in await complaint(site)
             assert site.topic("t").partitions[0].bucket == URL
         await restart_without(site, segments_from(3))
         assert await write(site, b"d") == [3]
@@ -143,3 +145,60 @@ async def test_records_stay_deleted_if_a_release_without_ordered_starts_could_no
     site.cluster.store.moods.clear()
     await upload(site, b"d")
     assert await values(site) == {2: b"c", 3: b"d"}
+
+
+@pytest.mark.parametrize("is_disk_old", [False, True])
+def test_a_short_leader_does_not_go_on_from_an_outdated_bucket_at_the_same_url(is_disk_old):
+    async def script(cluster):
+        site, objects, [node] = Site(cluster), cluster.store.objects, cluster.brokers
+        cluster.start()
+        await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+        await site.create("t", remote_storage_enable="true", unclean_leader_election_enable="true")
+        await upload(site, b"a")
+        outdated, disks = dict(objects.contents), {path: copy_of(each) for path, each in node.platters.items()}
+        await upload(site, b"b", b"c")
+        await offload_all(site)
+        await node.kill()
+        if is_disk_old:
+            node.platters.update(disks)
+        else:
+            node.replace_disks(*node.platters)
+        with mock.patch.object(objects, "contents", outdated):
+            node.start()
+            await until(lambda: cluster.is_ready() and site.leader(*PLACE), 10 * PATIENCE, "nobody leads")
+            assert "offsets before 3 were uploaded" in await complaint(site)
+        assert await write(site, b"d") == [3]
+        assert await values(site) == ALL | {3: b"d"}
+
+    play_alone(1, script, controllers=1, brokers=1, settings=SETTINGS)
+
+
+@in_two_clusters(settings=SETTINGS)
+async def test_a_whole_log_fills_an_outdated_bucket(site, other):
+    objects = site.cluster.store.objects
+    await site.create("t", remote_storage_enable="true")
+    await upload(site, b"a")
+    outdated = dict(objects.contents)
+    await upload(site, b"b", b"c")
+    objects.contents = outdated
+    await restart_without(site, segments_from(4))
+    await offload_all(site)
+    await restart_without(site, segments_from(0))
+    assert await values(site) == ALL
+
+
+@in_two_clusters(settings=SETTINGS)
+async def test_first_uploads_to_a_mistyped_url_are_missed_until_they_are_copied(site, other):
+    objects, astray = site.cluster.store.objects, {}
+    await site.create("t", remote_storage_enable="true")
+    with mock.patch.multiple(objects, url="file:///typo", contents=astray):
+        await restart_without(site, segments_from(1))
+        await upload(site, *ALL.values())
+        await offload_all(site)
+    await restart_without(site, segments_from(4))
+    assert "has records in file:///typo" in await complaint(site)
+    assert await write(site, b"d") == [3]
+    assert site.leader(*PLACE).log.log_start_offset == 0
+    objects.contents.update(astray)
+    await offload_all(site)
+    assert await values(site) == ALL | {3: b"d"}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 import trio
 
@@ -12,6 +12,7 @@ from barnabas.client.producer import Producer
 from tests.simulation.trace import Trace
 from tests.simulation.world import scheduler
 from tests.simulation.world.cluster import Cluster, Violation
+from tests.simulation.world.releases import Release
 
 PAUSE = 0.25
 """Seconds between two records of a partition."""
@@ -27,6 +28,7 @@ def play(
     directories: int = 1,
     spares: int = 0,
     both_roles: bool = False,
+    releases: Sequence[Release] = (Release(),),
 ) -> None:
     """The script gets the nodes before they are started. Raises the first Violation, by itself."""
 
@@ -43,6 +45,7 @@ def play(
                 directories=directories,
                 spares=spares,
                 both_roles=both_roles,
+                releases=releases,
             )
             await script(cluster)
             nursery.cancel_scope.cancel()

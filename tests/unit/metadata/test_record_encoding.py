@@ -210,6 +210,7 @@ def test_field_numbers_never_change() -> None:
             "blank",
             "cuts",
             "bucket",
+            "uploaded",
         ],
         "PartitionChangeRecord": [
             "partition_id",
@@ -230,6 +231,7 @@ def test_field_numbers_never_change() -> None:
             "blank",
             "cuts",
             "bucket",
+            "uploaded",
         ],
         "Endpoint": ["name", "host", "port", "security_protocol"],
     }

@@ -138,6 +138,8 @@ class LogFiles:
     def certain_start(self) -> int:
         """The records before it were given up. It is below the start if only a lack of segments may have moved that."""
         start = self.log_start_offset
+        if start <= self.ordered_start.doubted:
+            return min(start, self.ordered_start.offset)
         if self.local_starts and self.local_starts.offsets[-1] < start:
             return start  # recovery never moves the start of such a log, so 83a94840 has ordered it without a file
         return min(start, self.ordered_start.offset) if start == self._segments[0].base_offset else start

@@ -29,7 +29,6 @@ from barnabas.storage.log.follower_append import checked_batches, runs
 from barnabas.storage.log.leader_epochs import LeaderEpochs
 from barnabas.storage.log.local_starts import LocalStarts
 from barnabas.storage.log.log_files import LogFiles
-from barnabas.storage.log.ordered_start import OrderedStart
 from barnabas.storage.log.producer_snapshots import ProducerSnapshots, load_producers
 from barnabas.storage.log.retention import expired_segments, expired_with_remote_part
 from barnabas.storage.producers.state import ProducerStates
@@ -270,7 +269,9 @@ class PartitionLog(LogFiles):
         self.generation += 1
         self._sync_identity()
         start = offset if log_start_offset is None else log_start_offset
-        if self.may_be_tiered and (start > self.log_start_offset or start <= self.certain_start):
+        if self.may_be_tiered and self.ordered_start.doubts_leader and start > self.log_start_offset:
+            self.ordered_start.doubt(start)
+        elif self.may_be_tiered and (start > self.log_start_offset or start <= self.certain_start):
             self.ordered_start.move_to(start)
         if self.local_starts:
             self._disk.fsync_directory(self.directory)  # segments that left earlier must not come back alone
@@ -357,9 +358,12 @@ class PartitionLog(LogFiles):
             self._flush.forget_epochs()
         known = LeaderEpochs(list(epochs))
         self._disk.write_file(f"{self.directory}/{epochs_file.FILE_NAME}", known.to_file())
+        self.ordered_start.doubt(self.log_start_offset)  # after a crash, the next file would make it look ordered
+        self.ordered_start.sync()
         self.local_starts.add(self._segments[0].base_offset)
         self.log_start_offset, self.epochs = offset, known
         self._rewound()
+        self.ordered_start.doubt(0)
 
     def advance_local_start(self, offset: int) -> Removal:
         """The bucket has the segments before `offset`. Returns their removal.
@@ -400,7 +404,8 @@ class PartitionLog(LogFiles):
             segment.moved_to(directory)
         self.snapshots = ProducerSnapshots(copy._disk, directory, copy.snapshots.offsets)
         self.local_starts = LocalStarts(copy._disk, directory, copy.local_starts.offsets)
-        self.ordered_start = OrderedStart(copy._disk, directory, copy.ordered_start.offset)
+        self.ordered_start = copy.ordered_start
+        self.ordered_start.renamed(directory)
         self.recovery_point = copy.recovery_point
         self._unsynced = [directory + path[len(copy.directory) :] for path in copy._unsynced]
         self._new_files = self._new_folder = self.epochs.dirty = True

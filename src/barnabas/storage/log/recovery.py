@@ -19,7 +19,7 @@ from barnabas.storage.disk.disk import Disk
 from barnabas.storage.log import leader_epochs as epochs_file
 from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs
 from barnabas.storage.log.local_starts import LOCAL_START_SUFFIX, LocalStarts
-from barnabas.storage.log.ordered_start import ordered_start_in
+from barnabas.storage.log.ordered_start import OrderedStart
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.producer_snapshots import SNAPSHOT_SUFFIX, ProducerSnapshots, load_producers
 from barnabas.storage.log.segment_swap import finish_swaps
@@ -74,7 +74,7 @@ class _Opening:
         self.segments = SegmentList()
         self.snapshots = ProducerSnapshots(disk, directory)
         self.local_starts = LocalStarts(disk, directory)
-        self.ordered_start = 0
+        self.ordered_start = OrderedStart(disk, directory)
         self.short_ends: list[str] = []
         self.epochs = LeaderEpochs()
         self.topic_id = ZERO_UUID
@@ -123,7 +123,7 @@ class _Opening:
             now_ms=self.now_ms,
         )
         log.recovery_notes = self.notes
-        log.ordered_start.offset = self.ordered_start
+        log.ordered_start = self.ordered_start
         log.short_end = self._short_end(end_offset, recovery_point)
         log.doubtful_end = end_offset if end_offset == log_start_offset else log.short_end
         if not clean and self.topic_id != ZERO_UUID:
@@ -166,7 +166,7 @@ class _Opening:
             )
         starts = (int(name[:20]) for name in sizes if _is_numbered(name, LOCAL_START_SUFFIX))
         self.local_starts = LocalStarts(self.disk, self.directory, starts)
-        self.ordered_start = ordered_start_in(sizes)
+        self.ordered_start = OrderedStart(self.disk, self.directory, sizes)
         self.short_ends = [name for name in sizes if name.startswith(_SHORT_END)]
         self._remove_what_left(bases)
         # Empty segments in the middle are left by failed rolls. The log starts with the first segment, even if it is

@@ -138,7 +138,7 @@ class FutureLog:
             copy.sync_with_next_flush(copy.snapshots.path(log.producers.end_offset))
         copy.epochs = LeaderEpochs.from_file(log.epochs.to_file())
         copy.epochs.dirty = True
-        copy.ordered_start.move_to(log.ordered_start.offset)
+        copy.ordered_start.copy_from(log.ordered_start)
         copied = copy.prepare_flush()
         checkpoint = self._logs.announce_move(log, self.target, copy.log_end_offset)
         note = f"{log.directory}/{MOVING_TO}"
@@ -164,7 +164,7 @@ class FutureLog:
         if not self._logs.is_announced(log, self.target):
             return None
         folder = log.directory
-        self.copy.ordered_start.move_to(log.ordered_start.offset)
+        self.copy.ordered_start.copy_from(log.ordered_start)
         self.target.disk.rename(self.folder, folder)
         self._logs.moved(log, self.target)
         log.is_moving = False

@@ -1,0 +1,35 @@
+"""Judges the start that an earlier release has given to a tiered log. Such a release does not note why a start moved.
+
+A release without tiered storage starts each log with its first segment, and its followers take that start over. The
+disk then looks just as it does after DeleteRecords. Only the metadata shows whether such a release can have run.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from barnabas.metadata.features import Release
+from barnabas.metadata.tiered_topics import HAS_BUCKET
+
+if TYPE_CHECKING:
+    from barnabas.metadata.image import MetadataImage
+    from barnabas.storage.log.partition_log import PartitionLog
+
+
+def judge_start(log: PartitionLog, image: MetadataImage) -> None:
+    """The log has just been opened. The verdict outlasts `features upgrade`. Raises StorageError."""
+    start, order = log.log_start_offset, log.ordered_start
+    if not log.config.remote_storage_enable or log.has_remote_part or start <= max(order.offset, order.doubted):
+        return
+    if not image.features.has_release(Release.THIRD):
+        order.doubt(start)
+        order.sync()
+    elif not image.features.has_release(Release.FOURTH) and start in log.local_starts.offsets:
+        order.move_to(start)  # no release with tiers moves the start of such a log for a lack of segments
+        order.sync()
+
+
+def judge_leader(log: PartitionLog, leader_id: int, image: MetadataImage) -> None:
+    """The start of a leader without a bucket is no order."""
+    leader = image.cluster.broker(leader_id)
+    log.ordered_start.doubts_leader = leader is not None and HAS_BUCKET not in leader.features

@@ -1,0 +1,20 @@
+"""How far a partition's uploads have got. A leader without its log could not otherwise tell an outdated bucket."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+
+class Uploaded(NamedTuple):
+    """What a leader has last reported of the partition's head."""
+
+    sequence: int
+    """Of that head. Later heads may end earlier, as after a mirror's cut."""
+    last_epoch: int
+    """Of its last record, or -1 if it retains none."""
+    end: int
+
+
+NO_UPLOADS: Final = Uploaded(0, -1, 0)
+UNKNOWN_UPLOADS: Final = Uploaded(-1, -1, 0)
+"""The partition was tiered under a release that reported nothing, and no leader has seen its head since."""
