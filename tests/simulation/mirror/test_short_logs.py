@@ -1,5 +1,7 @@
 """A tiered log lacks records, and the bucket cannot be taken at its word."""
 
+import re
+from pathlib import Path
 from unittest import mock
 
 import pytest
@@ -19,6 +21,7 @@ from tests.simulation.world.bucket import URL
 
 ALL = {0: b"a", 1: b"b", 2: b"c"}
 _MANY_ATTEMPTS = 10.0
+_MANUAL = (Path(__file__).parents[3] / "docs/operate/tiered-storage.md").read_text()
 
 
 def segments_in_bucket(site):
@@ -202,3 +205,25 @@ async def test_first_uploads_to_a_mistyped_url_are_missed_until_they_are_copied(
     objects.contents.update(astray)
     await offload_all(site)
     assert await values(site) == ALL | {3: b"d"}
+
+
+@in_two_clusters(settings=SETTINGS | {"log.local.retention.ms": 60_000})
+async def test_the_manual_turns_off_a_topic_with_unlimited_retention(site, other):
+    async def alter(command):
+        words = re.findall(r"--(?:set|delete) ([\w.]+)=?(\S*)", command)
+        await site.admin(
+            lambda admin: admin.alter_configs(TOPIC, {"t": {name: value or None for name, value in words}})
+        )
+
+    stop, turn_off = re.findall(r"^barnabas topic alter clicks .*", _MANUAL, re.MULTILINE)
+    await site.create("t", remote_storage_enable="true", retention_ms=-1)
+    await upload(site, *ALL.values())
+    await offload_all(site)
+    await alter(stop)
+    await write(site, b"d")
+    roll(site)
+    assert not await complaint(site)
+    assert await values(site) == ALL | {3: b"d"}
+    await alter(turn_off)
+    await until(lambda: not segments_in_bucket(site), PATIENCE, "objects stay in the bucket")
+    assert await values(site) == {3: b"d"}

@@ -52,6 +52,7 @@ _BUSY_PAUSES: Final = (0.5, 1.0, 2.0)
 """Google allows one write a second to each name."""
 _TOO_MANY_REQUESTS: Final = 429
 _BEYOND_THE_END: Final = 416
+_GOOGLE_KEY_FILES: Final = ("GOOGLE_SERVICE_ACCOUNT", "GOOGLE_SERVICE_ACCOUNT_PATH")
 _PANIC: Final = "obstore cannot make the request: look for a line break or a quote in the keys, region and endpoint"
 
 
@@ -116,6 +117,8 @@ class CloudBucket:
                     if self._location.scheme == "az" and previous == after and not _follows(each["path"], after):
                         continue  # `startFrom` is a late addition to Azure's listing, and Azurite ignores it
                     if not _follows(each["path"], previous):
+                        if not each["size"] and previous.startswith(each["path"]):
+                            continue  # a console or a FUSE mount has made `folder/`, and obstore drops the slash
                         raise Refused(self.url, folder, "the store does not list objects in the order of their names")
                     previous = each["path"]
                     if not _is_hidden(previous):
@@ -169,6 +172,8 @@ class CloudBucket:
             keys["credential_provider"] = lambda: {**given, "token": token, "expires_at": None}
         if "account.key" in options or "sas.token" in options:
             config["credential_type"] = "access_key" if "account.key" in options else "sas_token"
+        if "service.account.key" in options and (rivals := [each for each in _GOOGLE_KEY_FILES if each in os.environ]):
+            raise Refused(self.url, "", f"the option service.account.key cannot be used while {rivals[0]} is set")
         client: dict[str, Any] = {"read_timeout": timedelta(seconds=silence), "timeout": timedelta(hours=1)}
         if options.get("endpoint", "").startswith("http://"):
             client["allow_http"] = True
@@ -217,9 +222,11 @@ class CloudBucket:
         if version is not None:
             generation, _, tag = version.partition(" ")
             mode = {"e_tag": tag} | ({"version": generation} if generation else {})
+        # Google may serve a public object from a cache for an hour after it was replaced.
+        attributes = {"Cache-Control": "no-store"} if self._location.scheme == "gs" else None
 
         def put_once() -> str:
-            result = self._store_without_retries.put(name, data, mode=mode)
+            result = self._store_without_retries.put(name, data, mode=mode, attributes=attributes)
             return _version(result["e_tag"], result["version"])
 
         def put() -> str:

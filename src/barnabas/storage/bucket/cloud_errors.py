@@ -25,6 +25,7 @@ _LASTING: Final = (
         "BlobImmutableDueTo|RetentionPolicyNotMet|ObjectUnderActiveHold",
         "a retention policy or a hold forbids replacing or deleting objects",
     ),
+    ("UserProjectMissing", "the bucket has Requester Pays, which must be turned off"),
     ("LeaseIdMissing", "another program has a lease on the object"),
     ("BlobArchived|InvalidObjectState", "the object is in an archive, and must be restored first"),
     (r"KMS\.(?!Throttling)|CloudKms", "the store cannot use the key that encrypts the bucket"),

@@ -21,7 +21,7 @@ from barnabas.storage.bucket.location import BucketLocation, LocationError
 from barnabas.storage.bucket.opening import open_bucket
 
 SECRET = base64.b64encode(b"a secret of the test").decode()
-LISTED = "<Contents><Key>p/{}</Key><Size>1</Size><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>"
+LISTED = "<Contents><Key>p/{}</Key><Size>{}</Size><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>"
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -48,7 +48,8 @@ class Handler(BaseHTTPRequestHandler):
         if self.server.planned:
             self.refuse(*self.server.planned.pop(0)[:2])
         elif "list-type" in self.path:
-            self.answer(200, f"<ListBucketResult>{LISTED.format('b')}{LISTED.format('a')}</ListBucketResult>".encode())
+            listed = "".join(LISTED.format(*each) for each in self.server.listed)
+            self.answer(200, f"<ListBucketResult>{listed}</ListBucketResult>".encode())
         elif self.path in self.server.objects:
             self.answer(200, *self.server.objects[self.path])
         else:
@@ -157,6 +158,22 @@ def test_a_swap_waits_out_googles_limit_for_one_name(server):
     assert bucket.swap("head", b"2", version) == bucket.get("head").version
 
 
+def test_no_cache_of_google_may_keep_a_head(server):
+    bucket_of(server, "gs").swap("head", b"1", None)
+    assert server.last_headers["Cache-Control"] == "no-store"
+
+
+def test_a_listing_goes_on_after_the_placeholder_of_a_folder(server):
+    server.listed = [("t/0/", 0), ("t/0/head", 1)]
+    assert [each.name for each in bucket_of(server, "gs").objects("t", after="t/0")] == ["t/0/head"]
+
+
+def test_a_variable_that_would_displace_googles_key_is_named(server, monkeypatch):
+    monkeypatch.setenv("GOOGLE_SERVICE_ACCOUNT", "another.json")
+    with pytest.raises(Refused, match="GOOGLE_SERVICE_ACCOUNT"):
+        bucket_of(server, "gs").get("head")
+
+
 def test_other_requests_are_repeated(server):
     bucket = bucket_of(server)
     server.planned.append((503, "SlowDown", False))
@@ -182,6 +199,8 @@ def test_a_store_that_ignores_a_condition_gets_no_swap(server, header):
         ("s3", 400, "InvalidRequest", "checksum=sha256"),
         ("s3", 400, "KMS.DisabledException", "the key that encrypts"),
         ("gs", 403, "RetentionPolicyNotMet", "retention policy"),
+        ("gs", 403, "ObjectUnderActiveHold", "a hold"),
+        ("gs", 400, "UserProjectMissing", "Requester Pays"),
         ("az", 409, "BlobImmutableDueToPolicy", "retention policy"),
         ("az", 412, "LeaseIdMissing", "has a lease"),
     ],
@@ -215,6 +234,7 @@ def test_options_that_cannot_work_are_refused(server, option):
 
 
 def test_a_listing_without_order_is_refused(server):
+    server.listed = [("b", 1), ("a", 1)]
     with pytest.raises(Refused, match="order of their names"):
         bucket_of(server).objects("")
 
