@@ -60,9 +60,8 @@ def may_lack_unreported(partition: Partition, image: MetadataImage) -> bool:
         return False
     if log.has_remote_part or log.log_end_offset == log.short_end:
         return True
-    if len(state.replicas) == 1:
-        return not log.log_end_offset
-    return state.leader_recovery_state == LeaderRecoveryState.RECOVERING
+    is_unclean = state.leader_recovery_state == LeaderRecoveryState.RECOVERING
+    return not log.log_end_offset and (is_unclean or len(state.replicas) == 1)
 
 
 def bucket_to_report(remote: RemoteLog, known: UsedBucket) -> UsedBucket:

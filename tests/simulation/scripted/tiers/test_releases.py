@@ -99,6 +99,22 @@ def test_a_lost_disk_of_a_topic_without_uploads_goes_on_once_the_operator_says_s
     run(script)
 
 
+def test_a_crash_of_all_brokers_does_not_hold_up_a_topic_without_uploads():
+    async def script(site):
+        await write(site, b"a")
+        await install(site, Release())
+        await settled(site)
+        for node in site.cluster.brokers:
+            await node.kill()
+        await until(lambda: site.topic("t").partitions[0].leader < 0, PATIENCE, "a dead broker leads")
+        for node in site.cluster.brokers:
+            node.start()
+        await settled(site)
+        assert await write(site, b"b") == [1]
+
+    run(script, brokers=2)
+
+
 def test_records_that_were_deleted_during_an_outage_stay_deleted():
     async def script(site):
         await upload(site, *ALL.values())
