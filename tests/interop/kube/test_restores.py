@@ -50,18 +50,19 @@ def test_a_copy_runs_beside_its_original(shop: Shop) -> None:
     plane, disks = shop.plane, shop.plane.directory / "disks"
     plane.kubectl("create", "namespace", "drill")
     eventually(lambda: plane.get("serviceaccounts", "default", "drill"), "the namespace takes pods", 0.2)
-    for plural in (CLAIMS, "secrets", "configmaps", "pods", "kafkas"):
+    for plural in (CLAIMS, "secrets", "configmaps", "pods"):
         for old in (each for each in plane.list(plural) if "shop" in each["metadata"]["name"]):
             new = plane.request("POST", path_of(plural, "", "drill"), restored(old, "drill"))
             if plural == CLAIMS:
                 subprocess.check_call(["cp", "-a", disks / old["metadata"]["uid"], disks / new["metadata"]["uid"]])
-    reaches(shop, "drill", "NotAdopted")
 
     def is_held_back() -> bool:
         logs = [pod.log for pod in shop.nodes() if pod.namespace == "drill" and pod.log.exists()]
         return sum("only-in-its-own-namespace/drill" in log.read_text() for log in logs) == 3
 
     eventually(is_held_back, "the restored pods fail", 0.5)
+    plane.request("POST", path_of("kafkas", "", "drill"), restored(plane.list("kafkas")[0], "drill"))
+    reaches(shop, "drill", "NotAdopted")
     plane.kubectl("annotate", "-n", "drill", "kafka", "shop", f"{AS_COPY}=drill/{shop.status()['clusterId']}")
     reaches(shop, "drill", "Reconciled")
     reaches(shop, "default", "Reconciled")

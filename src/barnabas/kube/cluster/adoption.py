@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from barnabas.kube.api.objects import (
+    CONFIG_MAP,
     GROUP,
     POD,
     SECRET,
@@ -38,11 +39,13 @@ _BUCKET: Final = "barnabas.remote.storage.url"
 class _Order:
     cluster_id: str
     is_copy: bool
+    scope: str
 
 
 @dataclass(frozen=True, slots=True)
 class _Volume:
     claim: str
+    uid: str
     pool: str
     node: int
     roles: str
@@ -66,12 +69,18 @@ async def own_claims(
         return claims
     homes, ids = _noted(claims, names.NAMESPACE), _noted(claims, names.CLUSTER_ID)
     has_unlabelled = bool({each.claim for each in found} - {key_of(each).name for each in claims})
-    if homes == {kafka.namespace} and not has_unlabelled and not is_correction:
+    is_namesake = any(_is_from_namesake(each) for each in claims)
+    if homes == {kafka.namespace} and not (has_unlabelled or is_correction or is_namesake):
         return claims
+    if is_namesake or await _has_foreign_settings(context, kafka):
+        await _stop_pods(context, kafka)
+    if is_namesake:
+        orders = [each for each in orders if each.scope == kafka.uid]
     if len(orders) != 1 or not re.fullmatch(r"[\w-]{22}", orders[0].cluster_id, re.ASCII):
         others = homes - {kafka.namespace}
         origin = f"come from the namespace {min(others)}" if others else "do not say where they come from"
-        value = f"{kafka.namespace}/{min(ids, default='CLUSTER_ID')}"
+        origin = "were restored, perhaps from another Kubernetes cluster" if is_namesake else origin
+        value = f"{kafka.uid if is_namesake else kafka.namespace}/{min(ids, default='CLUSTER_ID')}"
         raise Refused(
             _REASON,
             f"the claims {origin}. If their cluster may still run, annotate this Kafka with {AS_COPY}={value}. If it "
@@ -93,9 +102,23 @@ async def own_claims(
 
 
 def _orders(kafka: Kafka) -> list[_Order]:
-    """An annotation names its namespace, so that it means nothing in a copy of the resource."""
+    """An annotation names its namespace or its resource's uid, so that it means nothing in a copy of the resource."""
     given = {name: kafka.annotations.get(name, "").partition("/") for name in (AS_COPY, AS_ORIGINAL)}
-    return [_Order(id, name == AS_COPY) for name, (namespace, _, id) in given.items() if namespace == kafka.namespace]
+    orders = (_Order(id, name == AS_COPY, scope) for name, (scope, _, id) in given.items())
+    return [each for each in orders if each.scope in (kafka.namespace, kafka.uid)]
+
+
+def _is_from_namesake(claim: Object) -> bool:
+    """Whether it was restored from a namespace of this name. Its original may run elsewhere, on the same bucket."""
+    notes, uid = annotations_of(claim), claim["metadata"]["uid"]
+    return notes.get(names.NAMESPACE) == key_of(claim).namespace and notes.get(names.CLAIM_UID, uid) != uid
+
+
+async def _has_foreign_settings(context: Context, kafka: Kafka) -> bool:
+    """Whether a node's file names the nodes of another namespace. The pods of release 83a94840 start with it."""
+    files = await context.api.list(CONFIG_MAP, kafka.namespace, names.labels(kafka.name))
+    host = rf"\.{re.escape(names.nodes_service(kafka.name))}\.([\w-]+)\.svc:{names.CONTROLLER_PORT}"
+    return any(home != kafka.namespace for each in files for home in re.findall(host, str(each.get("data"))))
 
 
 def _noted(claims: Sequence[Object], name: str) -> set[str]:
@@ -116,7 +139,8 @@ def _volume(cluster: str, roles: Mapping[str, str], claim: Object) -> _Volume | 
     is_free = cluster_of(claim) in (None, cluster) and "strimzi.io/cluster" not in labels and match[1] in roles
     if not is_free and not has_labels(claim, names.labels(cluster)):
         return None
-    return _Volume(name, match[1], int(match[2]), annotations_of(claim).get(names.ROLES, roles.get(match[1], "")))
+    noted = annotations_of(claim).get(names.ROLES, roles.get(match[1], ""))
+    return _Volume(name, claim["metadata"]["uid"], match[1], int(match[2]), noted)
 
 
 def _check_copy(kafka: Kafka, before: Record | None) -> None:
@@ -156,4 +180,4 @@ async def _delete_keys(context: Context, kafka: Kafka, volumes: Sequence[_Volume
 def _marks(kafka: Kafka, order: _Order, volume: _Volume) -> Object:
     labels = names.labels(kafka.name) | {names.POOL: volume.pool, names.NODE_ID: str(volume.node)}
     notes = {names.CLUSTER_ID: order.cluster_id, names.ROLES: volume.roles, names.NAMESPACE: kafka.namespace}
-    return {"metadata": {"labels": labels, "annotations": notes}}
+    return {"metadata": {"labels": labels, "annotations": notes | {names.CLAIM_UID: volume.uid}}}

@@ -19,6 +19,8 @@ ROLES: Final = f"{GROUP}/roles"
 """On a claim: the roles of its node. It is empty once the node has left."""
 NAMESPACE: Final = f"{GROUP}/namespace"
 """On a claim: where its cluster runs. A restored copy keeps it."""
+CLAIM_UID: Final = f"{GROUP}/claim-uid"
+"""On a claim: its own uid. A restored copy has another, also in a namespace of the same name."""
 RESTORE_PAGE: Final = "docs/kubernetes/restore.md"
 
 

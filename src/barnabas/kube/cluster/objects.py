@@ -163,6 +163,7 @@ class ClusterObjects:
                 self.warnings.append(self._no_start[member.id])
             else:
                 self.warnings += volumes.differences(live, wanted)
+                wanted["metadata"]["annotations"][names.CLAIM_UID] = live["metadata"]["uid"]
                 # Two writes, so that a refused size does not hold up a change of deleteClaim.
                 kept = volumes.with_spec_of(live, wanted)
                 await self._apply(kept)

@@ -137,11 +137,13 @@ def _check_adopted(connect: Connect, settings: Object | None) -> None:
     """A restore keeps the annotations of the workers' Secret, and drops its owner."""
     if settings is None or settings["metadata"].get("ownerReferences"):
         return
-    if connect.namespace not in (annotations_of(settings).get(NAMESPACE), connect.annotations.get(_ADOPT)):
+    # A namespace of the same name may be in another Kubernetes cluster, and the annotation may be the original's.
+    scope = connect.uid if annotations_of(settings).get(NAMESPACE) == connect.namespace else connect.namespace
+    if connect.annotations.get(_ADOPT) != scope:
         raise Refused(
             "NotAdopted",
             "restored workers would use their original's Kafka, databases and buckets. Check bootstrapServers and the "
-            f"connectors, and then annotate this KafkaConnect with {_ADOPT}={connect.namespace}. See {RESTORE_PAGE}",
+            f"connectors, and then annotate this KafkaConnect with {_ADOPT}={scope}. See {RESTORE_PAGE}",
         )
 
 

@@ -35,7 +35,8 @@ def trust(shop, namespace):
 
 
 def unmark(shop):
-    shop.api.patch(VOLUME_CLAIM, "ns", CLAIM, {"metadata": {"annotations": {names.NAMESPACE: None}}})
+    notes = {names.NAMESPACE: None, names.CLAIM_UID: None}
+    shop.api.patch(VOLUME_CLAIM, "ns", CLAIM, {"metadata": {"annotations": notes}})
 
 
 @pytest.mark.parametrize("is_marked", [True, False])
@@ -73,10 +74,9 @@ async def test_a_cluster_moves_with_its_ca_once_the_original_is_gone(autojump_cl
         await shop.patch(KAFKA.type, "shop", metadata={"annotations": {"barnabas.io/pause-reconciliation": "true"}})
         await shop.patch(KAFKA.type, "shop", status={"clusterId": id})
         assert "ns/shop has this cluster" in await change_copy(shop, {AS_ORIGINAL: f"drill/{id}"})
-        copied = pod(shop)["metadata"]["uid"]
         shop.api.delete(KAFKA.type, "ns", "shop")
         await change_copy(shop, {"look": "again"})
-        assert pod(shop)["metadata"]["uid"] != copied
+        assert "only-in-its-own-namespace/drill" in str(pod(shop))
         assert trust(shop, "drill") == trust(shop, "ns")
 
 
@@ -110,3 +110,34 @@ async def test_retained_volumes_return_and_a_mistyped_id_can_be_corrected(autoju
             await shop.patch(KAFKA.type, "shop", metadata={"annotations": {AS_ORIGINAL: f"ns/{given}"}})
             assert shop.settings()["barnabas.cluster.id"] == given
             assert "--no-initial-controllers" in str(pod(shop, "ns"))
+
+
+async def test_a_namespace_of_the_same_name_elsewhere_does_not_get_the_originals_bucket(autojump_clock):
+    types = VOLUME_CLAIM, SECRET, CONFIG_MAP, POD, KAFKA.type
+    async with shop_with(config={BUCKET: "s3://a"}) as shop:
+        await shop.found()
+        id = shop.settings()["barnabas.cluster.id"]
+        await shop.patch(KAFKA.type, "shop", metadata={"annotations": {AS_ORIGINAL: f"ns/{id}"}})
+        backup = [restored(each, "ns") for type in types for each in shop.api.list(type)]
+        shop.delete_all(KAFKA.type)
+        await shop.rest()
+        shop.delete_all(*types)
+        for each in backup:
+            shop.api.put(each)
+        await shop.rest()
+        value = f"{shop.get(KAFKA.type, 'shop')['metadata']['uid']}/{id}"
+        assert (f"{AS_COPY}={value}" in shop.condition(), shop.uids()) == (True, set())
+        await shop.patch(KAFKA.type, "shop", metadata={"annotations": {AS_COPY: value}})
+        assert "Copy the bucket" in shop.condition()
+        await shop.patch(KAFKA.type, "shop", spec={"kafka": {"config": {BUCKET: "s3://b"}}})
+        assert pod(shop, "ns")
+
+
+async def test_restored_pods_of_an_earlier_operator_end_before_any_adoption(autojump_clock):
+    async with shop_with() as shop:
+        await shop.found()
+        original = shop.uids()
+        unmark(shop)
+        copy(shop, POD)
+        assert "NotAdopted" in await change_copy(shop)
+        assert shop.uids() == original

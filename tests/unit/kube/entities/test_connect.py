@@ -104,6 +104,22 @@ async def test_restored_workers_find_no_settings_until_they_are_adopted(autojump
         assert starts("drill")
 
 
+async def test_workers_wait_in_a_namespace_of_the_same_name_in_another_kubernetes_cluster(autojump_clock):
+    api, other = MemoryApi(), MemoryApi()
+    api.put(resource("KafkaConnect", "c", bootstrapServers="k:9092"))
+    async with operating(api, [ConnectClusters]):
+        await trio.sleep(1)
+    for type in SECRET, CONNECT.type:
+        other.put(restored(*api.list(type), HOME))
+    async with operating(other, [ConnectClusters]):
+        for named in HOME, other.get(CONNECT.type, HOME, "c")["metadata"]["uid"]:
+            await trio.sleep(31)
+            assert not other.list(DEPLOYMENT)
+            other.patch(CONNECT.type, HOME, "c", {"metadata": {"annotations": {"barnabas.io/adopt": named}}})
+        await trio.sleep(31)
+        assert other.list(DEPLOYMENT)
+
+
 OWN_NAMES = {"groupId": "g", "configStorageTopic": "c", "offsetStorageTopic": "o", "statusStorageTopic": "s"}
 
 
