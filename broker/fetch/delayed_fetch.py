@@ -65,6 +65,10 @@ class FetchHost(Protocol):
         """The replica on this broker. WireError if there is none."""
         ...
 
+    def needs_leader(self, partition: Partition, offset: int) -> bool:
+        """Whether followers may not serve this offset to consumers."""
+        ...
+
     def preferred_replica(self, partition: Partition, rack: str, offset: int) -> int | None:
         """A replica that has `offset` and is closer to the client than this leader (KIP-392)."""
         ...
@@ -291,6 +295,8 @@ class PendingFetch:
     def _look_at(self, partition: Partition, asked: SessionPartition, look: _Look, max_bytes: int, first: bool) -> None:
         params, data = self._params, look.data
         partition.check(asked.current_leader_epoch, leader_only=params.leader_only)
+        if partition.leader is None and self._host.needs_leader(partition, asked.fetch_offset):
+            raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if params.rack and not params.leader_only and partition.leader is not None:
             preferred = self._host.preferred_replica(partition, params.rack, asked.fetch_offset)
             if preferred is not None:

@@ -32,3 +32,13 @@ def due_cut(log: PartitionLog, mirror: MirrorPartitionRecord) -> int | None:
     if log.latest_epoch < 0 and mirror.source_epochs and log.log_start_offset == log.log_end_offset:
         return None  # a new replica, which began at the start of a leader that had no records
     return 0 if log.config.compact else mirror.cut_offset
+
+
+def needs_leader(log: PartitionLog, mirror: MirrorPartitionRecord, offset: int) -> bool:
+    """Whether a follower could show a consumer what a cut has undone, such as the commit of a transaction.
+
+    Its log may not be cut yet. And only a leader repairs the outcomes in the bucket's indexes from before the cut.
+    """
+    if offset < mirror.cut_offset and log.config.remote_storage_enable:
+        return True
+    return offset < log.log_end_offset and due_cut(log, mirror) is not None

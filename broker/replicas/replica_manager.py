@@ -31,6 +31,7 @@ from barnabas.broker.logs.flusher import LogFlusher
 from barnabas.broker.logs.start_offsets import LogStarts
 from barnabas.broker.partitions.first_records import FirstRecords
 from barnabas.broker.partitions.isr import IsrChange
+from barnabas.broker.partitions.mirrored import needs_leader
 from barnabas.broker.partitions.partition import Partition
 from barnabas.broker.partitions.purgatory import TimedPurgatory, Waiting
 from barnabas.broker.partitions.statistics import ReplicaStatistics
@@ -362,9 +363,16 @@ class ReplicaManager:
         self._held_back.discard(asked)
         asked.may_be_sent()
 
+    def needs_leader(self, partition: Partition, offset: int) -> bool:
+        """See `FetchHost`."""
+        mirrors = self.metadata.image.mirrors
+        if partition.topic_id not in mirrors.topics:
+            return False
+        return needs_leader(partition.log, mirrors.partition(*partition.key), offset)
+
     def preferred_replica(self, partition: Partition, rack: str, offset: int) -> int | None:
         """See `FetchHost`."""
-        if not self.config.rack_aware or partition.leader is None:
+        if not self.config.rack_aware or partition.leader is None or self.needs_leader(partition, offset):
             return None
         return select_by_rack(partition.leader, self.metadata.image.cluster, rack, offset)
 

@@ -15,6 +15,7 @@ from barnabas.storage.disk.disk import LogSlice
 
 _REJECTED: Final = b"Offset rejected by client."
 _TOO_OFTEN: Final = b"Offset delivery count exceeded the threshold."
+_MISSING: Final = ("__barnabas.errors.record.missing", b"The record was deleted or damaged before it could be copied.")
 _RECORD_OVERHEAD: Final = 48
 """The most bytes that the lengths and deltas of a record and its headers take."""
 _MOST_LETTERS: Final = 2000
@@ -57,9 +58,10 @@ def build_letters(
     originals, read_to = ({}, wanted[-1][0] + 1) if records is None else _read(records, {each[0] for each in wanted})
     builder, letters = BatchBuilder(), Letters(bytearray(), 0, first, [])
     for offset, span in wanted:
-        headers = _headers(source, offset, span)
+        headers, original = _headers(source, offset, span), originals.get(offset)
+        if copies and original is None:
+            headers.append(_MISSING)
         size = _RECORD_OVERHEAD + sum(len(name) + len(value) for name, value in headers)
-        original = originals.get(offset)
         copy_size = 0 if original is None else len(original.key or b"") + len(original.value or b"")
         fits = builder.size + size + copy_size <= max_bytes
         if builder.count and (offset >= read_to or not fits):

@@ -14,7 +14,7 @@ from typing import Final
 import msgspec
 import trio
 
-from barnabas.broker.mirroring.copying import outcomes
+from barnabas.broker.mirroring.copying import outcomes, source_cleaner
 from barnabas.broker.mirroring.copying.identity import compare_last_batch, is_over_quota
 from barnabas.broker.mirroring.copying.limits import LARGEST_FETCH, Appetite, FetchMemory, Throttle
 from barnabas.broker.mirroring.copying.partition_copy import PartitionCopy
@@ -25,6 +25,7 @@ from barnabas.client.metadata import Node
 from barnabas.client.network.connection import ClientConnection, ConnectionLost
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.describe_configs import DescribeConfigsResponse
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.types import ZERO_UUID
 
@@ -77,6 +78,8 @@ class Lane:
         """The partitions of the current fetch that have not left since. Elsewhere, their logs may have grown."""
         self._unproven: Final[set[PartitionCopy]] = set()
         self._answered_at: Final[dict[PartitionCopy, float]] = {}
+        self._retentions: Final[dict[str, float]] = {}
+        """By topic, for the records of the current answer."""
         self._appetite: Final = Appetite()
         self._has_new = False
         self._is_behind = False
@@ -261,6 +264,7 @@ class Lane:
         return True
 
     async def _store(self, offers: list[tuple[PartitionCopy, memoryview]], by_id: bool) -> None:
+        self._retentions.clear()
         deadline = trio.current_time() + _EPOCH_PATIENCE
         while offers := [(copy, rest) for copy, records in offers if (rest := await self._offer(copy, records, by_id))]:
             if trio.current_time() >= deadline:
@@ -269,7 +273,11 @@ class Lane:
 
     async def _take(self, copy: PartitionCopy, records: memoryview, by_id: bool) -> int:
         """Like `copy.take`, with answers to its questions. If the source gives none, the records are fetched again."""
-        while not (size := copy.take(records)) and (question := copy.question) is not None:
+        while not (size := copy.take(records, self._retentions.get(copy.partition.topic))):
+            if copy.needs_retention and await self._learn_retention(copy):
+                continue
+            if copy not in self._asking or (question := copy.question) is None:
+                break
             offset = max(question.first_offset, copy.source_start)
             response = await self._fetch_one(copy, self.copies[copy], by_id, offset, is_committed=True)
             while is_over_quota(response) and copy in self._asking:  # the connection keeps the pause
@@ -281,6 +289,19 @@ class Lane:
                 break
             copy.answered(question, agrees=agrees)
         return size
+
+    async def _learn_retention(self, copy: PartitionCopy) -> bool:
+        """Returns whether the copy can go on with its records."""
+        cluster, topic = self._shared.cluster, copy.partition.topic
+        connection = await cluster.to(self.node, purpose=self._purpose)
+        connection.lend(None)
+        answer = await cluster.request(connection, source_cleaner.question(topic), DescribeConfigsResponse)
+        try:
+            self._retentions[topic] = source_cleaner.retention_in(answer)
+        except BrokerError as error:
+            copy.rest(str(error))
+            return False
+        return copy in self._asking
 
     async def _offer(self, copy: PartitionCopy, records: memoryview, by_id: bool) -> memoryview | None:
         """Returns the records that wait for their epochs."""

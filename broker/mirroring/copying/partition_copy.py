@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from math import inf
 from typing import Final
 
 import msgspec
@@ -79,6 +80,8 @@ class PartitionCopy:
         """Why the source gives no records now."""
         self.question: outcomes.Outcome | None = None
         """What the source must confirm before `take` goes on."""
+        self.needs_retention = False
+        """Whether `take` has met cleaned records, and goes on only with `retention_ms`."""
         self._confirmed: Final[set[outcomes.Outcome]] = set()
         self._role: Final = role
         self._manager: Final = manager
@@ -313,26 +316,36 @@ class PartitionCopy:
             self._has_source_end = True
             self.changed_now()
 
-    def take(self, records: memoryview) -> int:
+    def rest(self, problem: str) -> None:
+        """Fetch again in a moment."""
+        self.problem, self._rests_until = problem, self._manager.clock() + _RETRY_SECONDS
+
+    def take(self, records: memoryview, retention_ms: float | None) -> int:
         """Store some of the first batches, which were fetched at the log's end. Returns their size.
 
-        If that is 0, it takes nothing more of these records, unless it `awaits_epochs` or has a `question`.
+        If that is 0, it takes nothing more of these records, unless it `awaits_epochs`, `needs_retention` or has a
+        `question`. `retention_ms` is from `source_cleaner.py`, and must be newer than the records.
         """
         replica_log, manager = self.partition.log, self._manager
         end, now = replica_log.log_end_offset, manager.clock()
-        self.question = None
+        self.question, self.needs_retention = None, False
         if not self.is_copying or self.awaits_epochs:
             return 0
         try:
             taken = batches.next_slice(records, end, is_empty=replica_log.log_start_offset == end)
-            if taken and replica_log.config.compact:
+            if retention_ms is None and taken and batches.has_gaps(taken, end):
+                self.needs_retention = True
+                return 0
+            retention_ms = inf if retention_ms is None else retention_ms
+            is_compacted = replica_log.config.compact or retention_ms < inf
+            if taken and is_compacted:
                 self._date_the_end(taken[0])
             if taken:
                 batches.check_restored(taken[0], self.last_source_epoch, replica_log.producers.unstable.first_open)
             if not taken or not self._has_epoch(taken, records):
                 return 0
-            if replica_log.config.compact:
-                self._check_cleaned(taken)
+            if is_compacted:
+                self._check_cleaned(taken, min(retention_ms, replica_log.config.delete_retention_ms))
             elif self._has_question(taken):
                 return 0
         except CannotCopy as error:
@@ -340,13 +353,13 @@ class PartitionCopy:
             return 0
         size, now_ms = sum(batch.size for batch in taken), manager.wall_clock_ms()
         if not manager.disk_space.may_write(replica_log.disk, size, by_client=True):
-            self.problem, self._rests_until = "the disk of this partition's leader is full", now + _RETRY_SECONDS
+            self.rest("the disk of this partition's leader is full")
             return 0
         try:
             self.partition.append_mirrored(self._role, records, taken, now, now_ms)
         except StorageError as error:
             manager.storage_failed(error)
-            self.problem, self._rests_until = str(error), now + _RETRY_SECONDS
+            self.rest(str(error))
             return 0
         manager.flusher.appended(self.partition, now_ms)
         self._note_appended(taken, size)
@@ -406,11 +419,11 @@ class PartitionCopy:
             nearest = coming if coming.base_offset == self.end_offset else self.last_batch()
             self._caught_up_ms = 0 if nearest is None else min(max(nearest.max_timestamp, 0), now_ms)
 
-    def _check_cleaned(self, taken: list[RecordBatch]) -> None:
+    def _check_cleaned(self, taken: list[RecordBatch], retention_ms: float) -> None:
         replica_log, now_ms = self.partition.log, self._manager.wall_clock_ms()
         if replica_log.log_start_offset == self.end_offset:
             self._note_caught_up()
-        is_late = not self._caught_up_ms or now_ms - self._caught_up_ms > replica_log.config.delete_retention_ms
+        is_late = not self._caught_up_ms or now_ms - self._caught_up_ms > retention_ms
         if is_late and batches.has_gaps(taken, self.end_offset):
             detail = (
                 "the copy was behind for longer than delete.retention.ms, so the source's cleaner may have removed"

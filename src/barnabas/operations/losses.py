@@ -7,12 +7,17 @@ import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
+import trio
+
 from barnabas.client.admin import Admin, BrokerDisks, ListedOffset, TopicDescription
-from barnabas.client.errors import BrokerError
+from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import NO_LEADER, PartitionView
 from barnabas.client.offsets import Place
-from barnabas.operations.wording import counted, places_text
+from barnabas.metadata.features import BARNABAS_VERSION
+from barnabas.operations.wording import counted, listed_partitions, places_text
 
+_GROUPS_SECONDS: Final = 10.0
+"""The partitions of the coordinators may be among those that wait for an election."""
 _NUMBER: Final = re.compile(r"-?[0-9]{1,19}")
 _LIMITS: Final = ("retention.ms", "retention.bytes", "log.retention.ms", "log.retention.bytes")
 _POLICIES: Final = ("cleanup.policy", "log.cleanup.policy")
@@ -38,15 +43,62 @@ def _has_other_copy(partition: PartitionView, broker: int) -> bool:
     return any(each != broker for each in partition.isr)
 
 
-async def election_losses(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> list[str]:
-    """A line for each of these partitions that has no leader, with what its replicas hold."""
-    offline = {
+async def running_readers(admin: Admin, places: Collection[Place]) -> list[str]:
+    """A line for each group whose members may be beyond the new end of these partitions.
+
+    Brokers move only committed offsets back. A fetch names no group, and need not name the epoch of its last record.
+    """
+    if not places:
+        return []
+    advice = "stop them first, or clients without KIP-320 may skip the records that replace the lost ones"
+    why = "a coordinator does not answer"
+    with trio.move_on_after(_GROUPS_SECONDS):
+        try:
+            names = [x.group for x in await admin.list_groups() if x.state != "Empty" and x.type.lower() != "share"]
+            described = await admin.describe_groups(names) if names else {}
+        except ClientError as error:
+            why = str(error)
+        else:
+            lines: list[str] = []
+            for name, group in described.items():
+                if isinstance(group, ClientError):
+                    lines.append(f"members of group {name} may be reading ({group}): {advice}")
+                elif read := {place for each in group.members for place in each.assigned if place in places}:
+                    lines.append(f"members of group {name} are reading {listed_partitions(sorted(read))}: {advice}")
+            return lines
+    return [f"the running consumers are not known ({why}): {advice}"]
+
+
+async def election_skips(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> list[str]:
+    """Who may skip records after an unclean election for these partitions."""
+    offline = await _offline(admin, wanted)
+    if not offline:
+        return []
+    lines = await running_readers(admin, offline)
+    release = (await admin.describe_features()).get(BARNABAS_VERSION)
+    if release is None or not release.level:
+        lines.append(
+            f"without the feature {BARNABAS_VERSION}, groups may stay beyond the new end of "
+            f"{listed_partitions(sorted(offline))}, and skip records: keep the producers stopped until "
+            "`barnabas doctor` finds no such group"
+        )
+    return lines
+
+
+async def _offline(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> dict[Place, Sequence[int]]:
+    """The replicas of those partitions that have no leader."""
+    return {
         (name, index): each.replicas
         for name, topic in (await admin.describe_topics(wanted)).items()
         if isinstance(topic, TopicDescription)
         for index, each in sorted(topic.partitions.items())
         if each.leader == NO_LEADER and (not wanted[name] or index in wanted[name])
     }
+
+
+async def election_losses(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> list[str]:
+    """A line for each of these partitions that has no leader, with what its replicas hold."""
+    offline = await _offline(admin, wanted)
     running = {each.node.id for each in (await admin.describe_cluster()).brokers if not each.fenced}
     disks = await admin.describe_log_dirs(sorted(running & {broker for each in offline.values() for broker in each}))
     held = {

@@ -6,6 +6,7 @@ from unittest import mock
 import pytest
 import trio
 
+from barnabas.broker.mirroring.following.topics import TopicCopier
 from barnabas.client.config_kinds import TOPIC
 from barnabas.client.errors import BrokerError
 from barnabas.client.producer import Producer
@@ -225,6 +226,23 @@ def test_a_longer_retention_hides_no_missed_tombstone(retention, restarts):
         await until_copied(source, target, ["t"])
 
     in_two_clusters(settings=_CLEANING)(script)()
+
+
+@pytest.mark.parametrize("policy", ["compact", "delete"])
+def test_settings_that_have_not_followed_yet_hide_no_missed_tombstone(policy):
+    async def script(source, target):
+        await linked(source, target, b"a", **_COMPACTED | {"cleanup_policy": policy})
+        with mock.patch.object(TopicCopier, "copy_topics"):
+            changes = {"delete.retention.ms": "1000", "cleanup.policy": "compact"}
+            await source.admin(lambda admin: admin.alter_configs(TOPIC, {"t": changes}))
+            await miss_a_tombstone(source, target)
+            await target.alter_link(paused=0)
+            assert await stop_of(target) == (StopReason.OUTRUN, 0)
+            await target.recover(*PLACE)
+            await until_copied(source, target, ["t"])
+        assert dict((await target.records(*PLACE)).values()) == {b"other": b"x"}
+
+    play(1, script, settings=_CLEANING)
 
 
 @in_two_clusters(settings=_CLEANING)

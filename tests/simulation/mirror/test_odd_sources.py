@@ -10,11 +10,22 @@ from barnabas.client.network.connection import ClientConnection
 from barnabas.client.producer import Producer
 from barnabas.metadata.mirror_records import StopReason
 from barnabas.protocol.api_keys import ApiKey
+from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.describe_configs import DescribeConfigsResponse
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.metadata import MetadataResponse
 from barnabas.protocol.types import ZERO_UUID
 from tests.simulation.mirror.sites import LINK, PATIENCE, play, until_copied
-from tests.simulation.mirror.test_copies import PLACE, in_two_clusters, linked, stop_of, trim, values, write
+from tests.simulation.mirror.test_copies import (
+    PLACE,
+    in_two_clusters,
+    linked,
+    miss_a_tombstone,
+    stop_of,
+    trim,
+    values,
+    write,
+)
 from tests.simulation.scripted.script import until
 from tests.simulation.world.anatomy import mirroring_of
 from tests.simulation.world.cluster import START_MS
@@ -171,3 +182,22 @@ async def test_a_link_may_be_paused_just_as_the_source_answers(source, target):
     await write(source, b"b")
     await target.alter_link(paused=0)
     await until_copied(source, target, ["t"])
+
+
+@in_two_clusters(settings={"log.cleaner.backoff.ms": 500})
+async def test_cleaned_records_wait_while_the_source_hides_its_settings(source, target):
+    def hide(_, response):
+        for result in response.results if isinstance(response, DescribeConfigsResponse) else ():
+            result.error_code, result.configs = ErrorCode.TOPIC_AUTHORIZATION_FAILED, []
+
+    def complains():
+        return (progress := target.progress(*PLACE)) and "TOPIC_AUTHORIZATION_FAILED" in progress.problem
+
+    cleaned = {"cleanup_policy": "compact", "segment_ms": 1, "min_cleanable_dirty_ratio": 0}
+    await linked(source, target, b"a", delete_retention_ms=1000, **cleaned)
+    await miss_a_tombstone(source, target)
+    with answers(hide):
+        await target.alter_link(paused=0)
+        await until(complains, PATIENCE, "no problem shows")
+        assert await values(target) == {0: b"a"}
+    assert await stop_of(target) == (StopReason.OUTRUN, 0)

@@ -9,8 +9,13 @@ from barnabas.broker.groups.cut_offsets import CutOffsets
 from barnabas.broker.mirroring.following.left_behind import left_behind
 from barnabas.client.admin import Admin
 from barnabas.client.config_kinds import GROUP
+from barnabas.client.consumer import Consumer
 from barnabas.client.network import connection_core
 from barnabas.client.queues.share_consumer import ShareConsumer
+from barnabas.controller.state.state import ControllerState
+from barnabas.operations import snapshot
+from barnabas.operations.doctor import partitions
+from barnabas.operations.doctor.finding import Examination
 from barnabas.operations.mirror import cuts, ending
 from barnabas.operations.mirror.links import Source
 from barnabas.protocol.acls import Acl
@@ -261,3 +266,61 @@ async def test_a_failover_before_an_emptied_copy_is_filled_again_moves_groups_ba
     await until(lambda: (led := old.leader(*PLACE)) and not led.log.log_end_offset, PATIENCE, "it is not emptied")
     await old.make_writable(TopicAction.FAIL_OVER, ["t"])
     assert await positions(old) == (0, 0)
+
+
+@in_two_clusters(settings=_QUEUES)
+async def test_the_doctor_names_groups_that_no_broker_has_moved_back(site, other):
+    async def findings():
+        async with site.client() as client:
+            return [str(each) for each in partitions.check(Examination(await snapshot.take(Admin(client))))]
+
+    await site.create("t", **_UNSYNCED)
+    await write(site, b"kept")
+    await sync_disk(site)
+    await write(site, b"lost", b"lost")
+    await place_groups(site, 3)
+    assert await findings() == []
+    with mock.patch.object(ControllerState, "notes_cuts", new=False):
+        await restart(site, loses_power=True)
+    assert await positions(site) == (3, 3)
+    assert await findings() == [
+        f"error group-beyond-end: {group}: is at offset 3 of t-0, which ends at 1"
+        for group in ("group readers", "share group workers")
+    ]
+
+
+@in_two_clusters(settings=_QUEUES)
+async def test_a_reversal_names_a_running_group_that_has_not_committed_what_it_read(old, new):
+    await linked(old, new, b"a")
+    await new.make_writable(TopicAction.FAIL_OVER, ["t"])
+    await write(old, b"stray")
+    await place_groups(old, 1)
+    async with old.client() as client, new.client() as other:
+        assert len(cuts.losses(await cuts.plan_reversal(Admin(client), other, LINK))) == 1
+        async with Consumer(client, group="live", topics=["t"], auto_offset_reset="earliest") as consumer:
+            await consumer.next_batch()
+            plan = await cuts.plan_reversal(Admin(client), other, LINK)
+    assert cuts.losses(plan)[-1].startswith("members of group live are reading t-0")
+
+
+@in_two_clusters(settings=_QUEUES)
+async def test_a_waiting_letter_says_that_its_record_was_deleted(site, other):
+    await site.create("t")
+    await write(site, b"gone", b"kept")
+    await place_groups(site, 0)
+    settings = {"errors.deadletterqueue.topic.name": "dlq.t", "errors.deadletterqueue.copy.record.enable": "true"}
+    await site.admin(lambda admin: admin.alter_configs(GROUP, {"workers": settings}))
+    async with site.client() as client, ShareConsumer(client, group="workers", topics=["t"]) as queue:
+        async for record in queue:
+            queue.reject(record)
+            if record.value == b"kept":
+                queue.stop()
+    await trim(site, 1)
+    await restart(site)
+    await site.create("dlq.t", errors_deadletterqueue_group_enable="true")
+    await write(site, b"next")
+    assert await work(site, b"next") == [b"next"]
+    await until(lambda: site.leader("dlq.t", 0).high_watermark == 2, PATIENCE, "letters are missing")
+    letters = [each for batch, _ in await site.read("dlq.t", 0) for each in batch.records()]
+    said = [(each.value, "__barnabas.errors.record.missing" in dict(each.headers)) for each in letters]
+    assert said == [(None, True), (b"kept", False)]

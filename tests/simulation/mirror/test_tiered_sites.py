@@ -8,16 +8,22 @@ import pytest
 from barnabas.broker.mirroring.copying import batches
 from barnabas.broker.tiering.continuing import Continuation
 from barnabas.client.admin import TOPIC, Admin
+from barnabas.client.cluster import LAST_VERSION_WITH_NAMES
+from barnabas.client.consumer.aborted_transactions import without_aborted
 from barnabas.client.producer import Producer
 from barnabas.metadata.mirror_records import StopReason
 from barnabas.operations.tier import restore
 from barnabas.operations.tier.planning import plan_restore
 from barnabas.operations.tier.verify import verify_bucket
+from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.mirror_actions import TopicAction
+from barnabas.protocol.records.batch import iter_batches
 from barnabas.storage.bucket.errors import Unavailable
 from tests.simulation.mirror.sites import PATIENCE, play, until_copied
 from tests.simulation.mirror.test_copies import PLACE, linked, restart, stop_of, values, write
 from tests.simulation.scripted.script import until
+from tests.simulation.world.anatomy import replicas_of
 from tests.simulation.world.bucket import URL
 from tests.simulation.world.cluster import START_MS
 
@@ -91,6 +97,71 @@ def test_a_transaction_across_a_cut_ends_as_at_the_new_site(brokers, is_cut_remo
         await verify(old)
 
     play(1, script, brokers=brokers, settings=SETTINGS)
+
+
+async def first_at(site, node, offset):
+    """What this broker gives a read_committed consumer: a value, "aborted" or an error."""
+    part = FetchRequest.FetchPartition(fetch_offset=offset, partition_max_bytes=1 << 20)
+    topics = [FetchRequest.FetchTopic(topic="t", partitions=[part])]
+    request = FetchRequest(isolation_level=1, min_bytes=1, max_wait_ms=3000, topics=topics)
+    async with site.client() as client:
+        connection = await client.to((await client.refresh()).nodes[node.id])
+        response = await client.request(connection, request, FetchResponse, LAST_VERSION_WITH_NAMES)
+    [data] = response.responses[0].partitions
+    for batch, is_aborted in without_aborted(iter_batches(data.records or b""), data.aborted_transactions):
+        return "aborted" if is_aborted else bytes(next(batch.records()).value)
+    return ErrorCode(data.error_code)
+
+
+@pytest.mark.parametrize("is_tiered", [False, True])
+def test_a_follower_does_not_show_the_old_outcome_of_a_transaction_across_a_cut(is_tiered):
+    async def script(old, new):
+        await linked(old, new, b"a", **TIERED if is_tiered else {})
+        async with old.client() as client, Producer(client, transactional_id="p") as producer, producer.transaction():
+            await producer.send("t", b"first", timestamp=START_MS)
+            roll(old)
+            await write(old, b"b")
+            await until(lambda: new.leader(*PLACE).high_watermark == 3, PATIENCE, "the copy is behind")
+            await new.make_writable(TopicAction.FAIL_OVER, ["t"])
+        if is_tiered:
+            await offloaded(old)
+        node = old.cluster.brokers[old.topic("t").partitions[0].replicas[1] - 1]
+        assert await first_at(old, node, 1) == b"first"
+        await old.link_to(new)
+        manager = replicas_of(node)
+        replica = manager.by_name["t"][0]
+        with mock.patch.object(manager.fetchers, "follow"):
+            await old.order(TopicAction.ADOPT, {"t": {0: 3}})
+            await until(lambda: replica.mirror, PATIENCE, "the follower has not heard of the cut")
+            seen = [await first_at(old, node, 1)]
+        manager.fetchers.follow(replica)
+        await until_copied(new, old, ["t"])
+        seen.append(await first_at(old, node, 1))
+        refused = ErrorCode.NOT_LEADER_OR_FOLLOWER
+        assert seen == [refused, refused if is_tiered else "aborted"]
+        if is_tiered:
+            await offload_all(old)
+        await old.cluster.brokers[old.leader(*PLACE).broker_id - 1].stop()
+        await until(lambda: replica.leader, PATIENCE, "the follower does not lead")
+        assert await values(old) == {0: b"a", 2: b"b"}
+
+    play(1, script, brokers=3, settings=SETTINGS)
+
+
+def test_a_copy_keeps_on_its_disks_what_its_source_has_only_in_the_bucket():
+    async def script(source, target):
+        await source.create("t", local_retention_ms=1, **TIERED)
+        await write(source, b"a", b"b")
+        await offload_all(source)
+        await target.link_to(source)
+        await until_copied(source, target, ["t"])
+        await target.make_writable(TopicAction.PROMOTE, ["t"])
+        roll(target)
+        assert not target.leader(*PLACE).log.config.remote_storage_enable
+        assert target.leader(*PLACE).retained_from(START_MS + 3_600_000) == 0
+        assert await values(target) == {0: b"a", 1: b"b"}
+
+    play(1, script, settings=SETTINGS)
 
 
 def one_failed_download():

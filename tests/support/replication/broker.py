@@ -280,6 +280,9 @@ class Broker:
     def look_later(self, known: SessionPartition, delay: float) -> None:
         raise AssertionError("nothing is throttled here")
 
+    def needs_leader(self, partition: Partition, offset: int) -> bool:
+        return False
+
     def preferred_replica(self, partition: Partition, rack: str, offset: int) -> int | None:
         return None
 

@@ -17,7 +17,7 @@ from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin, ClusterDescription, TopicDescription
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
-from barnabas.operations.losses import broker_losses, election_losses
+from barnabas.operations.losses import broker_losses, election_losses, election_skips
 from barnabas.operations.notation import parse_places
 from barnabas.operations.snapshot import share_of
 from barnabas.protocol.errors import ErrorCode
@@ -70,6 +70,8 @@ def elect_leaders(
         raise UsageError("--unclean can lose records, so name the partitions: --topic TOPIC:0,2")
     wanted = parse_places(topic)
     if unclean:
+        for line in with_admin(access, lambda admin: election_skips(admin, wanted)):
+            say(f"barnabas: warning: {line}", err=True)
         confirm(
             access,
             f"Elect out-of-sync leaders for {named('topic', topic or ())}",

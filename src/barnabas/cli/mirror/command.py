@@ -20,6 +20,7 @@ from barnabas.cli.terminal.output import on_one_line
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
 from barnabas.client.cluster import Cluster
+from barnabas.operations.losses import running_readers
 from barnabas.operations.mirror import cuts, ending, links
 from barnabas.operations.mirror.links import LinkSettings, Source
 from barnabas.operations.mirror.requests import compacted_among
@@ -278,6 +279,8 @@ def recover(
 
     plans = with_admin(access, look)
     effects = [effect for plan in plans for effect in plan.effects]
+    if replaced := {place for plan in plans for place in plan.replaced}:
+        effects += with_admin(access, lambda admin: running_readers(admin, replaced))
     if not dry_run:
         if not discard and any(plan.deletes_records for plan in plans):
             _agree(access, effects, discard)

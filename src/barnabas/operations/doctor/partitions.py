@@ -21,6 +21,7 @@ def check(seen: Examination) -> Iterator[Finding]:
         yield from _offline(seen, topic)
         yield from _under_min_isr(topic, min_isr)
         yield from _under_replicated(topic, min_isr)
+    yield from _beyond_ends(seen)
     yield from _falling_behind(seen)
     yield from _queues_falling_behind(seen)
 
@@ -110,6 +111,28 @@ def _under_replicated(topic: TopicDescription, min_isr: int) -> Iterator[Finding
             f"bring {named_brokers(missing)} back into sync: start any broker that is down, or find out why it is slow",
             due_to=missing,
         )
+
+
+def _beyond_ends(seen: Examination) -> Iterator[Finding]:
+    """A snapshot reads the ends last. A mirror that is being filled again gets back to its groups."""
+    now, copies = seen.snapshot, {topic.name for link in seen.mirrors for topic in link.copies}
+    queues = {group: each.start_offsets for group, each in now.share_groups.items()}
+    for kind, command, groups in (("group", "group", now.committed), ("share group", "share", queues)):
+        for group, offsets in groups.items():
+            beyond = [
+                f"offset {offset} of {topic}-{index}, which ends at {end}"
+                for (topic, index), offset in sorted(offsets.items())
+                if offset and offset > (end := now.ends.get((topic, index), offset)) and topic not in copies
+            ]
+            if beyond:
+                yield Finding(
+                    Severity.ERROR,
+                    "group-beyond-end",
+                    f"{kind} {group}",
+                    f"is at {listed(beyond, most=1)}",
+                    "it skips the records that get the offsets in between, as after a log has lost its end",
+                    f"stop its members, and move it to before the loss with `barnabas {command} reset-offsets {group}`",
+                )
 
 
 def _falling_behind(seen: Examination) -> Iterator[Finding]:

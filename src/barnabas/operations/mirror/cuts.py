@@ -20,6 +20,7 @@ from barnabas.client.offsets import Place, list_offsets
 from barnabas.metadata.mirror_records import StopReason
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report, ignore
+from barnabas.operations.losses import running_readers
 from barnabas.operations.mirror.links import LinkSettings, Source, change_link, store_link
 from barnabas.operations.mirror.requests import alter_topics, compacted_among, named, reach_source, sync, topic_at
 from barnabas.operations.mirror.status import (
@@ -45,6 +46,13 @@ class Recovery:
     effects: Sequence[str]
     is_anew: bool
     deletes_records: bool
+
+    @property
+    def replaced(self) -> list[Place]:
+        """The partitions in which offsets get other records."""
+        diverged = [index for index, stop in self.topic.stopped if stop.reason == StopReason.DIVERGED]
+        indexes = [each.index for each in self.topic.partitions] if self.is_anew else diverged
+        return [(self.topic.name, index) for index in indexes]
 
 
 def plan_recovery(link: LinkStatus, names: Sequence[str] = (), compacted: Collection[str] = ()) -> list[Recovery]:
@@ -168,6 +176,7 @@ class Reversal:
     lost: Mapping[Place, int]
     trimmed: Mapping[Place, range] = field(default_factory=dict)
     compacted: Collection[str] = ()
+    readers: Sequence[str] = ()
 
 
 async def plan_reversal(admin: Admin, other: Cluster, name: str) -> Reversal:
@@ -204,7 +213,7 @@ async def plan_reversal(admin: Admin, other: Cluster, name: str) -> Reversal:
         place: gone for place, cut in cuts.items() if (gone := range(starts[place], min(other_starts[place], cut)))
     }
     compacted = await compacted_among(admin, sorted({topic for topic, _ in lost}))
-    return Reversal(forward, topics, cuts, lost, trimmed, compacted)
+    return Reversal(forward, topics, cuts, lost, trimmed, compacted, await running_readers(admin, lost))
 
 
 async def _offsets(cluster: Cluster, places: Iterable[Place], which: Literal["earliest", "latest"]) -> dict[Place, int]:
@@ -279,13 +288,14 @@ async def _refuse_new_records(admin: Admin, plan: Reversal, topics: Sequence[Top
 
 
 def losses(plan: Reversal) -> list[str]:
-    """A sentence for each range of records that a reversal deletes."""
+    """A sentence for each range of records that a reversal deletes, and for each group that may then skip others."""
     ends = [
         f"{name_of(place)}: {counted(count, 'record')} from offset {plan.cuts[place]} on never reached the source"
         + (f"; {_EMPTIED}" if place[0] in plan.compacted and plan.cuts[place] else "")
         for place, count in sorted(plan.lost.items())
     ]
-    return ends + [
+    starts = [
         f"{name_of(place)}: the source has deleted the offsets {gone[0]} to {gone[-1]}, and a copy follows its start"
         for place, gone in sorted(plan.trimmed.items())
     ]
+    return [*ends, *starts, *plan.readers]

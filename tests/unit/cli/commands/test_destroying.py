@@ -35,6 +35,8 @@ def test_a_broker_that_runs_or_has_last_copies_is_not_forgotten(run: Run, admin:
         ("config alter topic t --delete remote.storage.enable", "only in the bucket"),
         ("config alter broker default --set log.cleanup.policy=compact", "all brokers: log.cleanup.policy"),
         ("cluster elect-leaders --topic t --unclean", "t-1: broker 2 has 70 bytes; broker 3 shows no log"),
+        ("cluster elect-leaders --topic t --unclean", "members of group g may be reading"),
+        ("cluster elect-leaders --topic t --unclean", "groups may stay beyond the new end of t-1"),
         ("cluster forget-broker 3", "Unregister broker 3"),
     ],
 )
@@ -46,7 +48,8 @@ def test_the_question_names_the_loss(run: Run, monkeypatch: pytest.MonkeyPatch, 
     monkeypatch.setattr("barnabas.cli.connection.session.Admin", admin)
     refused = run(*line.split(), "--bootstrap", "b:1", stdin=b"n\n")
     assert said in refused.err
-    assert (refused.code, "cluster at b:1" in refused.err, admin.calls) == (1, True, [])
+    changes = [call for call in admin.calls if call[0] != "list"]
+    assert (refused.code, "cluster at b:1" in refused.err, changes) == (1, True, [])
 
 
 @pytest.mark.usefixtures("terminal")

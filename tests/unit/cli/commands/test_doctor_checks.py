@@ -131,7 +131,7 @@ def test_a_group_that_is_only_between_two_commits_keeps_up() -> None:
 
 def test_lag_that_does_not_grow_is_nobodys_concern() -> None:
     assert list(partitions.check(looks({("t", 0): 10}, {("t", 0): 40}, (30, 60)))) == []
-    assert list(partitions.check(looks({("t", 0): 10}, {("t", 0): 99}, (30, 60)))) == []
+    assert list(partitions.check(looks({("t", 0): 10}, {("t", 0): 60}, (30, 60)))) == []
 
 
 def test_fenced_brokers_and_addresses_that_lead_nowhere() -> None:
