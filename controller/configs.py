@@ -153,7 +153,7 @@ class _Batch:
         records: list[MetadataRecord] = []
         for record in self._records:
             delta.replay(record)
-            records += (*backdated(self._state.image, record), record)
+            records += (*backdated(self._state.image, record, self._state.broker_configs()), record)
         if self._state.image.features.elr_enabled:
             configs = delta.apply()
             for topic_name in _min_isr_changed(self._records):

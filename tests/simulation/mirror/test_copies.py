@@ -378,6 +378,19 @@ def test_a_reversed_link_misses_no_tombstone(is_late):
     play(1, script, settings=_CLEANING)
 
 
+@in_two_clusters(settings=_CLEANING)
+async def test_a_default_that_a_reversed_link_sets_on_the_topic_is_no_longer_retention(old, new):
+    await linked(old, new, b"a", **_COMPACTED)
+    await new.make_writable(TopicAction.PROMOTE, ["t"])
+    for number in range(1, 6):
+        await write(new, b"x", key=b"other", at=START_MS + 100_000 * number)
+        await trio.sleep(1)
+    with mock.patch("barnabas.broker.mirroring.copying.partition_copy.PartitionCopy.is_ready", return_value=False):
+        await turn_round(old, new)
+        await until(lambda: "delete.retention.ms" in old.image.configs.of_topic("t"), PATIENCE, "nothing follows")
+    await until_copied(new, old, ["t"])
+
+
 @in_two_clusters()
 async def test_only_the_source_makes_a_mirror_compacted(source, target):
     def compact(admin):
