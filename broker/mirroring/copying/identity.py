@@ -11,10 +11,12 @@ from collections.abc import Awaitable, Callable
 
 from barnabas.broker.mirroring.copying.batches import contradicts
 from barnabas.broker.mirroring.copying.partition_copy import PartitionCopy
+from barnabas.broker.partitions.remote_logs import NotDownloaded
 from barnabas.client.errors import check
 from barnabas.metadata.mirror_records import StopReason
-from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.fetch import FetchResponse
+from barnabas.storage.disk.disk import StorageError
 
 
 def is_over_quota(response: FetchResponse) -> bool:
@@ -29,7 +31,12 @@ async def compare_last_batch(
 
     A source that has deleted that batch passes. Raises what `fetch_at` does, and BrokerError.
     """
-    own = copy.last_batch()
+    try:
+        own = copy.last_batch() or copy.last_remote_batch()
+    except (NotDownloaded, WireError, StorageError) as error:
+        why = str(error) or "the download has not finished"
+        copy.problem = f"the copy needs its last batch from the bucket, to compare it with the source: {why}"
+        return ErrorCode.NETWORK_EXCEPTION  # which is not blamed on the source
     if own is None or not own.verify_crc():
         return ErrorCode.NONE
     response = await fetch_at(own.last_offset)

@@ -27,9 +27,10 @@ from barnabas.broker.mirroring.copying.batches import CannotCopy
 from barnabas.broker.mirroring.copying.lag import Lag
 from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.broker.partitions.partition import Partition
+from barnabas.broker.partitions.remote_logs import is_remote, remote_logs_or_error
 from barnabas.broker.replicas.replica_manager import ReplicaManager
 from barnabas.metadata.mirror_records import MirrorPartitionRecord, MirrorState, MirrorTopicRecord, StopReason
-from barnabas.protocol.records.batch import RecordBatch
+from barnabas.protocol.records.batch import RecordBatch, iter_batches
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 
@@ -154,6 +155,15 @@ class PartitionCopy:
         except StorageError as error:
             self._manager.storage_failed(error)
             return None
+
+    def last_remote_batch(self) -> RecordBatch | None:
+        """The last copied batch, if only the bucket has it. Raises NotDownloaded, WireError and StorageError."""
+        end = self.end_offset
+        if not self.is_leading or not is_remote(self.partition, end - 1):
+            return None
+        remote = remote_logs_or_error(self._manager.remote)
+        found = remote.locate(self.partition, end - 1, 1, end, min_one_batch=True, wake=self.changed_now)
+        return None if found is None else next(iter_batches(found.read()), None)
 
     def progress(self) -> Progress:
         """The figures for status and metrics."""

@@ -261,3 +261,20 @@ def test_a_transaction_may_outlast_the_leader_of_its_source(commits):
         assert await values(target) == ({0: b"a", 1: b"b"} if commits else {0: b"a"})
 
     play(1, script, settings=SETTINGS)
+
+
+def test_a_reversed_link_compares_a_last_batch_that_is_only_in_the_bucket():
+    async def script(old, new):
+        await linked(old, new, b"a", **TIERED)
+        await new.make_writable(TopicAction.FAIL_OVER, ["t"])
+        await write(new, b"b")
+        await write(old, b"stray", b"stray")
+        await offload_all(old)
+        old.cluster.store.moods[""] = "down"
+        await old.link_to(new)
+        await old.order(TopicAction.ADOPT, {"t": {0: 3}})
+        await until(lambda: "bucket" in getattr(old.progress(*PLACE), "problem", ""), PATIENCE, "it does not wait")
+        old.cluster.store.moods.clear()
+        assert await stop_of(old) == (StopReason.DIVERGED, 0)
+
+    play(1, script, settings=SETTINGS)
