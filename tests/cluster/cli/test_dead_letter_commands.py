@@ -115,6 +115,22 @@ def test_a_share_groups_letters_point_to_records(bootstrap, topic):
     assert read(bootstrap, topic, start="earliest") == [(1, b"k", b"kept", [("own", b"1")])] * 2
 
 
+@pytest.mark.parametrize(("option", "again"), [("--skip-newer", [b"failed"]), ("--send-newer", [b"failed", b"other"])])
+def test_a_replay_stops_at_a_record_that_is_newer_than_its_letter(bootstrap, topic, option, again):
+    topic += option
+    with Admin(bootstrap) as admin:
+        admin.create_topics([NewTopic(topic, 2)])
+    with Producer(bootstrap) as producer:
+        for value, earlier in ((b"failed", 0), (b"other", 5000)):
+            sent = producer.send(topic, value, partition=0)
+            headers = {f"__dlq.errors.{name}": str(getattr(sent, name)) for name in ("topic", "partition", "offset")}
+            producer.send(f"{topic}.dead", None, headers=headers, partition=0, timestamp=sent.timestamp - earlier)
+    done = run(bootstrap, f"replay {topic}.dead")
+    assert (done.returncode, option in done.stderr) == (1, True), done.stderr
+    assert run(bootstrap, f"replay {topic}.dead {option}").returncode == 0
+    assert [each[2] for each in read(bootstrap, topic)] == sorted([b"failed", b"other", *again])
+
+
 def test_the_guides_example(bootstrap, capsys):
     example, concurrent = re.findall(r"```python\n(.*?)```", GUIDE.with_name("dead-letters.md").read_text(), re.DOTALL)
     for kind in KINDS:

@@ -65,6 +65,10 @@ def replay(
     ] = None,
     everything: Everything = False,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only say what would be sent.")] = False,
+    send_newer: Annotated[
+        bool | None,
+        typer.Option("--send-newer/--skip-newer", help="For letters that point to a record newer than themselves."),
+    ] = None,
     yes: Yes = False,
     as_json: AsJson = False,
     *,
@@ -78,13 +82,16 @@ def replay(
         raise CommandError(f"{error}: name a topic with --to, or choose others with --cause or --source") from error
     if survey.causes and not dry_run:
         confirm(access, f"Send {_amounts(done)}", "Every group that reads there gets them.", yes=yes)
-        done = with_admin(access, lambda admin: replay_dead_letters(admin, survey, to=to))
+        done = with_admin(access, lambda admin: replay_dead_letters(admin, survey, to=to, send_newer=send_newer))
     if as_json:
-        show_json({**asdict(done), "dry_run": dry_run})
+        show_json({"sent": done.sent, "gone": done.gone, "dry_run": dry_run})
     elif not survey.causes:
         say(_nothing(survey))
     else:
         say(f"{'would send' if dry_run else 'sent'} {_amounts(done)}")
+    if done.by_offset:
+        letters = counted(done.by_offset, "dead letter")
+        say(f"barnabas: warning: {letters} had no copy; the records now at those offsets were sent", err=True)
     if done.gone:
         say(f"barnabas: warning: the records of {counted(done.gone, 'dead letter')} no longer exist", err=True)
 

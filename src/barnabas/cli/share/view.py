@@ -12,6 +12,7 @@ from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin, GroupDescription, GroupListing, ShareOffset
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.positions import Place
+from barnabas.operations.wording import listed_partitions
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,6 +21,8 @@ class Queue:
 
     group: GroupDescription
     offsets: Mapping[Place, ShareOffset | BrokerError]
+    not_begun: Sequence[Place] = ()
+    """The other partitions of its topics. The group learns of them when a member next joins."""
 
     @property
     def lag(self) -> int:
@@ -32,12 +35,17 @@ async def fetch_queues(admin: Admin, groups: Iterable[str]) -> dict[str, Queue |
     queues: dict[str, Queue | ClientError] = {}
     for name, group in (await admin.describe_share_groups(groups)).items():
         try:
-            queues[name] = (
-                group if isinstance(group, ClientError) else Queue(group, await admin.share_group_offsets(name))
-            )
+            queues[name] = group if isinstance(group, ClientError) else await _queue(admin, name, group)
         except ClientError as error:
             queues[name] = error
     return queues
+
+
+async def _queue(admin: Admin, name: str, group: GroupDescription) -> Queue:
+    offsets = await admin.share_group_offsets(name)
+    topics = await admin.describe_topics(sorted({topic for topic, _ in offsets}))
+    places = [(it.name, index) for it in topics.values() if not isinstance(it, ClientError) for index in it.partitions]
+    return Queue(group, offsets, sorted(set(places) - offsets.keys()))
 
 
 def show_list(groups: Sequence[GroupListing], *, as_json: bool) -> None:
@@ -64,6 +72,8 @@ def _show(queue: Queue) -> None:
     if rows:
         show_table(["topic", "partition", "start offset", "lag"], rows)
         say(f"total lag: {queue.lag}")
+    if queue.not_begun:
+        say(f"the lag leaves out {listed_partitions(queue.not_begun)}, which the group has not begun")
 
 
 def _facts(queue: Queue) -> dict[str, Any]:

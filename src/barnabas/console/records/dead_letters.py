@@ -82,6 +82,8 @@ async def _plan(visit: Visit, form: Form) -> Plan:
         done = await replay_dead_letters(
             visit.admin, previewed, to=to, progress=lambda count: job.progress(count, total, "Sending")
         )
+        if done.by_offset:
+            job.note(f"{counted(done.by_offset, 'dead letter')} had no copy. The records at those offsets were sent.")
         if done.gone:
             job.note(f"The records of {counted(done.gone, 'dead letter')} no longer exist.", warning=True)
         amounts = [f"{counted(count, 'record')} to {name}" for name, count in done.sent.items()]

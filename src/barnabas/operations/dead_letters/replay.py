@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from barnabas.client.admin import Admin
@@ -19,16 +19,20 @@ from barnabas.operations.dead_letters.progress import Choice, Replayed, progress
 from barnabas.operations.dead_letters.survey import DeadLetterSurvey, chosen, next_records, reader, replayed_so_far
 from barnabas.operations.errors import NoWayBack, OperationError
 
+_CLOCKS_APART_MS: Final = 1000
+
 
 @dataclass(frozen=True, slots=True)
 class Replay:
     """The result of a replay: how many records were `sent` to each topic.
 
-    A share group's dead letter may only point to its record. `gone` counts those whose record no longer exists.
+    A share group's dead letter may only point to its record. `gone` counts those whose record no longer exists, and
+    `by_offset` those for which the record at that offset was sent.
     """
 
     sent: Mapping[str, int]
     gone: int
+    by_offset: int = field(default=0, compare=False)
 
 
 def replay_targets(survey: DeadLetterSurvey, to: str | None = None) -> dict[str, int]:
@@ -48,13 +52,21 @@ def replay_targets(survey: DeadLetterSurvey, to: str | None = None) -> dict[str,
 
 
 async def replay_dead_letters(
-    admin: Admin, survey: DeadLetterSurvey, *, to: str | None = None, progress: Callable[[int], None] | None = None
+    admin: Admin,
+    survey: DeadLetterSurvey,
+    *,
+    to: str | None = None,
+    progress: Callable[[int], None] | None = None,
+    send_newer: bool | None = None,
 ) -> Replay:
     """Send the survey's dead letters to the partitions that they came from, or all to the topic `to`.
 
     The records lose the headers of their failure. They are noted as replayed once they are acknowledged, so a replay
     that was interrupted may send some of them twice. Nothing is sent if a topic is missing. `progress` gets the
     number of records that have been sent so far.
+
+    If a letter only points to a record that is newer than itself, its offset was probably used again. The replay then
+    raises OperationError, unless `send_newer` says whether to send such records.
     """
     partitions: dict[str, int] = {}
     targets = replay_targets(survey, to)
@@ -70,40 +82,62 @@ async def replay_dead_letters(
         reader(admin) as sources,
         Producer(admin.cluster, compression="gzip") as producer,
     ):
-        sender = _Sender(producer, sources, partitions, to)
+        sender = _Sender(producer, sources, partitions, to, send_newer)
         for number, span in survey.spans.items():
             place, done = (survey.topic, number), replayed.get(number, Replayed())
             skipped = Replayed() if survey.with_replayed else done
             await letters.commit({place: done.to_commit()})  # without the permission, fail before anything is sent
             await letters.assign({place: span.start}, stop_at_end=True)
             while records := await next_records(letters, place, span):
-                await sender.send(chosen(records, choice, skipped))
-                await letters.commit({place: done.after(choice, records[-1].offset + 1).to_commit()})
+                doubtful = await sender.send(chosen(records, choice, skipped))
+                end = records[-1].offset + 1 if doubtful is None else doubtful
+                await letters.commit({place: done.after(choice, end).to_commit()})
+                if doubtful is not None:
+                    raise OperationError(
+                        f"the letter at offset {doubtful} of {survey.topic}-{number} points to a record that is newer "
+                        "than itself, so the one that failed may have been replaced. The letters before it are "
+                        "replayed. Go on with `barnabas dead-letters replay`, and --skip-newer or --send-newer"
+                    )
                 if progress is not None:
                     progress(sender.sent.total())
-    return Replay(dict(sorted(sender.sent.items())), sender.gone)
+    return Replay(dict(sorted(sender.sent.items())), sender.gone, sender.by_offset)
 
 
 class _Sender:
-    def __init__(self, producer: Producer, sources: Consumer, partitions: Mapping[str, int], to: str | None) -> None:
+    def __init__(
+        self,
+        producer: Producer,
+        sources: Consumer,
+        partitions: Mapping[str, int],
+        to: str | None,
+        send_newer: bool | None,
+    ) -> None:
         self.sent: Final = Counter[str]()
-        self.gone = 0
+        self.gone = self.by_offset = 0
+        self._send_newer: Final = send_newer
         self._producer: Final = producer
         self._sources: Final = sources
         self._partitions: Final = partitions
         self._to: Final = to
 
-    async def send(self, letters: list[tuple[ConsumerRecord, Failure]]) -> None:
-        """Return when all are acknowledged."""
+    async def send(self, letters: list[tuple[ConsumerRecord, Failure]]) -> int | None:
+        """Return when all are acknowledged, or those before a doubtful letter. The result is its offset."""
+        doubtful = None
         receipts: list[Receipt] = []
         for letter, failure in letters:
             topic = self._to or failure.topic
             if topic is None or topic not in self._partitions:
                 raise OperationError(f"{letter.topic} is no longer the topic that was surveyed")
             record = await self._record_of(letter, failure)
-            if record is None:
+            only_points = failure.is_of_share_group and letter.key is None and letter.value is None
+            is_newer = only_points and record is not None and record.timestamp > letter.timestamp + _CLOCKS_APART_MS
+            if is_newer and self._send_newer is None:
+                doubtful = letter.offset
+                break
+            if record is None or (is_newer and not self._send_newer):
                 self.gone += 1
                 continue
+            self.by_offset += only_points
             origin = self._origin(failure)
             partition = origin[1] if origin is not None and origin[0] == topic else None
             headers = own_headers(record.headers)
@@ -114,6 +148,7 @@ class _Sender:
             )
         for receipt in receipts:
             self.sent[(await receipt.wait()).topic] += 1
+        return doubtful
 
     def _origin(self, failure: Failure) -> Place | None:
         """The partition that the record came from, if it still exists."""
