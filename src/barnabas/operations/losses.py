@@ -141,6 +141,12 @@ async def _sizes(admin: Admin, places: Collection[Place]) -> dict[Place, int]:
     }
 
 
+def deletes_at_once(changes: Mapping[str, str | None]) -> bool:
+    """Whether the change may drop records in a way that its words do not suggest, so that even a script is told."""
+    ends_tiering = _TIERED in changes and _words(changes[_TIERED]) != {"true"}
+    return ends_tiering or (_DEAD_LETTERS in changes and not changes[_DEAD_LETTERS])
+
+
 async def setting_losses(admin: Admin, kind: int, names: Iterable[str], changes: Mapping[str, str | None]) -> list[str]:
     """A line for each change of a setting that may delete records. None resets a setting."""
     if changes.keys().isdisjoint((*_LIMITS, *_POLICIES, _TIERED, _DEAD_LETTERS)):

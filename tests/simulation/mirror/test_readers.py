@@ -11,6 +11,7 @@ from barnabas.client.admin import Admin
 from barnabas.client.config_kinds import GROUP
 from barnabas.client.consumer import Consumer
 from barnabas.client.network import connection_core
+from barnabas.client.producer import Producer
 from barnabas.client.queues.share_consumer import ShareConsumer
 from barnabas.controller.state.state import ControllerState
 from barnabas.operations import snapshot
@@ -25,7 +26,7 @@ from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, Offset
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
 from barnabas.protocol.mirror_actions import TopicAction
 from tests.simulation.mirror.sites import LINK, PATIENCE, until_copied
-from tests.simulation.mirror.test_copies import PLACE, in_two_clusters, linked, restart, stop_of, trim, write
+from tests.simulation.mirror.test_copies import PLACE, START_MS, in_two_clusters, linked, restart, stop_of, trim, write
 from tests.simulation.scripted.script import until
 
 _QUEUES = {
@@ -324,3 +325,31 @@ async def test_a_waiting_letter_says_that_its_record_was_deleted(site, other):
     letters = [each for batch, _ in await site.read("dlq.t", 0) for each in batch.records()]
     said = [(each.value, "__barnabas.errors.record.missing" in dict(each.headers)) for each in letters]
     assert said == [(None, True), (b"kept", False)]
+
+
+@in_two_clusters()
+async def test_a_reversal_names_a_committed_transaction_that_the_failover_has_aborted(old, new):
+    await linked(old, new, b"a")
+    async with (
+        old.client() as client,
+        Producer(client, transactional_id="kept") as kept,
+        Producer(client, transactional_id="dropped") as dropped,
+    ):
+        for producer in (kept, dropped):
+            await producer.begin_transaction()
+            await producer.send("t", b"open", timestamp=START_MS)
+        await until(lambda: new.leader(*PLACE).high_watermark == 3, PATIENCE, "nothing is copied")
+        await new.make_writable(TopicAction.FAIL_OVER, ["t"])
+        await kept.commit_transaction()
+        await dropped.abort_transaction()
+    await until(lambda: old.leader(*PLACE).high_watermark == 5, PATIENCE, "the markers are missing")
+    _, transaction = await reverse(old, new)
+    assert "aborted the transaction that began at offset 1," in transaction
+
+
+@in_two_clusters()
+async def test_a_promotion_names_the_tombstones_that_it_cannot_see(old, new):
+    await linked(old, new, b"a", cleanup_policy="compact")
+    async with new.client() as client:
+        ended = await ending.promote(client, LINK)
+        assert "t may lack tombstones" in await ending.unseen_tombstones(Admin(client), LINK, ended)

@@ -38,6 +38,13 @@ def confirm(access: Access, action: str, harm: str, *, yes: bool, losses: Iterab
     ask(f"{action} in the cluster at {access.bootstrap}? {harm}", yes=yes)
 
 
+def confirm_settings(access: Access, what: str, losses: Iterable[str]) -> None:
+    """Say what a change of settings deletes, and ask if a user is there."""
+    for line in losses:
+        say(line, err=True)
+    confirm(access, f"Alter {what}", "Deleted records do not come back.", yes=False)
+
+
 def named(kind: str, names: Iterable[str]) -> str:
     """`topic a`, or `topics a, b`."""
     every = list(names)

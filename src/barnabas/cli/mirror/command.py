@@ -229,6 +229,8 @@ def promote(
         ),
     )
     view.show_ended(link, ended, (), as_json=as_json)
+    if doubt := with_admin(access, lambda admin: ending.unseen_tombstones(admin, link, ended)):
+        say(f"barnabas: note: {doubt}", err=True)
     if ended.left_behind:
         raise typer.Exit(EXIT_FAILED)
 

@@ -8,7 +8,7 @@ from typing import Annotated, Any
 
 import typer
 
-from barnabas.cli.arguments.confirmation import Yes, confirm, named, will_ask
+from barnabas.cli.arguments.confirmation import Yes, confirm, confirm_settings, named, will_ask
 from barnabas.cli.arguments.options import AsJson, noun, parse_assignment, parse_changes, parse_pairs
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
@@ -19,7 +19,7 @@ from barnabas.cli.topic import trim as topic_trim
 from barnabas.cli.topic.view import add_moves, fetch_topics, show_descriptions, show_list
 from barnabas.client.admin import TOPIC, Admin, CreatedTopic, NewTopic, TopicDescription
 from barnabas.client.errors import BrokerError
-from barnabas.operations.losses import setting_losses, topic_losses
+from barnabas.operations.losses import deletes_at_once, setting_losses, topic_losses
 from barnabas.operations.notation import parse_places
 from barnabas.operations.trim import execute_trim, plan_trim
 from barnabas.protocol.errors import ErrorCode
@@ -152,10 +152,10 @@ def alter(
             "Keys move to other partitions, and this cannot be undone.",
             yes=yes,
         )
-    if will_ask(yes=yes) and (
+    if (will_ask(yes=yes) or (not yes and deletes_at_once(change.configs))) and (
         losses := with_admin(access, lambda admin: setting_losses(admin, TOPIC, topics, change.configs))
     ):
-        confirm(access, f"Alter {named('topic', topics)}", "Deleted records do not come back.", yes=yes, losses=losses)
+        confirm_settings(access, named("topic", topics), losses)
     show_outcomes(with_admin(access, lambda admin: _alter(admin, topics, change)), as_json=as_json)
 
 

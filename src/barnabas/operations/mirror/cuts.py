@@ -31,10 +31,12 @@ from barnabas.operations.mirror.status import (
     list_links,
     wait_for,
 )
+from barnabas.operations.mirror.transactions import overturned
 from barnabas.operations.wording import counted, listed, listed_partitions, name_of
 from barnabas.protocol.mirror_actions import TopicAction
 from barnabas.server.mirror_selection import Selection
 
+_OUTCOMES: Final = "as are the outcomes of transactions that were open there"
 _EMPTIED: Final = "as it is compacted, all earlier records are deleted too, and copied again"
 
 
@@ -76,7 +78,7 @@ def _recovery(link: LinkStatus, topic: TopicStatus, is_compacted: bool) -> Recov
             case StopReason.DIVERGED if is_compacted and stop.offset:
                 effect = f"the records from offset {stop.offset} on are replaced by the source's; {_EMPTIED}"
             case StopReason.DIVERGED:
-                effect = f"the records from offset {stop.offset} on are replaced by the source's"
+                effect = f"the records from offset {stop.offset} on are replaced by the source's, {_OUTCOMES}"
             case StopReason.OUTRUN if not stop.offset:
                 effect = "the copy is emptied, and the partition is copied from its start"
             case StopReason.OUTRUN:
@@ -177,6 +179,7 @@ class Reversal:
     trimmed: Mapping[Place, range] = field(default_factory=dict)
     compacted: Collection[str] = ()
     readers: Sequence[str] = ()
+    aborted: Mapping[Place, Sequence[int]] = field(default_factory=dict)
 
 
 async def plan_reversal(admin: Admin, other: Cluster, name: str) -> Reversal:
@@ -200,8 +203,8 @@ async def plan_reversal(admin: Admin, other: Cluster, name: str) -> Reversal:
         here = view.topics[topic.name]
         if here.topic_id != topic.source_topic_id or len(here.partitions) > len(topic.partitions):
             raise OperationError(
-                f"{topic.name} was made again here, or got more partitions, since it was copied. Delete it here, and "
-                "the reversed link copies it from its start"
+                f"{topic.name} was made again here, or got more partitions, since it was copied. Save the records "
+                "that only this cluster has. Delete it here, and the reversed link copies it from its start"
             )
         for each in topic.partitions[: len(here.partitions)]:
             cuts[topic.name, each.index] = await _common_end(admin.cluster, here, each)
@@ -213,7 +216,8 @@ async def plan_reversal(admin: Admin, other: Cluster, name: str) -> Reversal:
         place: gone for place, cut in cuts.items() if (gone := range(starts[place], min(other_starts[place], cut)))
     }
     compacted = await compacted_among(admin, sorted({topic for topic, _ in lost}))
-    return Reversal(forward, topics, cuts, lost, trimmed, compacted, await running_readers(admin, lost))
+    aborted = await overturned(admin.cluster, other, {place: cuts[place] for place in lost})
+    return Reversal(forward, topics, cuts, lost, trimmed, compacted, await running_readers(admin, lost), aborted)
 
 
 async def _offsets(cluster: Cluster, places: Iterable[Place], which: Literal["earliest", "latest"]) -> dict[Place, int]:
@@ -298,4 +302,10 @@ def losses(plan: Reversal) -> list[str]:
         f"{name_of(place)}: the source has deleted the offsets {gone[0]} to {gone[-1]}, and a copy follows its start"
         for place, gone in sorted(plan.trimmed.items())
     ]
-    return [*ends, *starts, *plan.readers]
+    aborts = [
+        f"{name_of(place)}: the source has aborted the transaction that began at offset {first}, so all its records "
+        "are lost, even if it was committed here"
+        for place, firsts in sorted(plan.aborted.items())
+        for first in firsts
+    ]
+    return [*ends, *aborts, *starts, *plan.readers]

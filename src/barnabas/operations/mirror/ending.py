@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Final
 
 import trio
 
+from barnabas.client.admin import Admin
 from barnabas.client.cluster import Cluster
+from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
 from barnabas.metadata.mirror_records import MirrorState
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report, ignore
 from barnabas.operations.mirror.completeness import gaps
 from barnabas.operations.mirror.readiness import obstacles
-from barnabas.operations.mirror.requests import alter_topics, named, sync
+from barnabas.operations.mirror.requests import alter_topics, compacted_among, named, sync
 from barnabas.operations.mirror.status import LinkStatus, TopicStatus, link_status, wait_for
 from barnabas.operations.notation import duration_text
 from barnabas.operations.wording import counted, listed
@@ -78,6 +81,19 @@ async def promote(
     if fresh and (not sources or min(sources.values()) < 0):
         report(Notice(f"could not check that the source received no more records: {listed(look.problems, most=1)}"))
     return Ended(ended, {place: end - ends.get(place, 0) for place, end in sources.items() if end > ends.get(place, 0)})
+
+
+async def unseen_tombstones(admin: Admin, name: str, ended: Ended) -> str | None:
+    """A source tells only its present settings, so only the records show what an earlier one has done."""
+    doubtful = {topic.name for topic in ended.topics}
+    with suppress(BrokerError):  # without their settings, any of them may be compacted
+        doubtful = await compacted_among(admin, sorted(doubtful))
+    if not doubtful:
+        return None
+    return (
+        f"{listed(sorted(doubtful))} may lack tombstones if the source had a shorter delete.retention.ms while the "
+        f"link was behind. `barnabas mirror verify {name}` finds that"
+    )
 
 
 async def rehearse_promotion(

@@ -97,3 +97,11 @@ def test_waiting_dead_letters_are_named(run: Run, monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(admin, "cluster", cluster, raising=False)
     monkeypatch.setattr("barnabas.cli.connection.session.Admin", admin)
     assert ("3 dead letters of orders" in run("share", *line.split(), stdin=b"n\n").err) == drops
+
+
+@pytest.mark.parametrize("command", ["topic alter", "config alter topic"])
+def test_a_script_is_told_that_tiering_ends_with_its_records(run: Run, admin: FakeAdmin, command: str) -> None:
+    admin.add("t", partition(1))
+    admin.configs["remote.storage.enable"] = "true"
+    done = run(*command.split(), "t", "--set", "remote.storage.enable=false")
+    assert (done.code, "only in the bucket" in done.err) == (0, True)
