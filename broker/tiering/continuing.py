@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from barnabas.broker.tiering.known_bucket import WrongBucket, lacks_uploaded
+from barnabas.broker.tiering.known_bucket import WrongBucket, is_all_reported, lacks_uploaded
 from barnabas.broker.tiering.local_retention import (
     LastCopy,
     first_last_copy,
@@ -79,7 +79,7 @@ def must_await_bucket(partition: Partition, image: MetadataImage, *, has_just_le
     return (
         state.leader_recovery_state == LeaderRecoveryState.RECOVERING
         or (len(state.isr) == 1 and end in (0, log.doubtful_end))
-        or (log.certain_start < log.log_start_offset and may_have_head)
+        or (log.certain_start < log.log_start_offset and (may_have_head or not is_all_reported(partition, image)))
         or (not is_at_cut and lacks_uploaded(partition, uploaded))
         or (log.has_remote_part and bool(open_before(log.producers, log.local_start_offset)))
         or _may_span_cut(partition, mirror.cut_offset)

@@ -51,12 +51,15 @@ def lacks_uploaded(partition: Partition, uploaded: Uploaded) -> bool:
     return replica.end < uploaded.end or replica.last_epoch < uploaded.last_epoch
 
 
+def is_all_reported(partition: Partition, image: MetadataImage) -> bool:
+    """False if an earlier release may have uploaded without telling the controller."""
+    return image.features.has_release(Release.FOURTH) and known_bucket(partition, image).uploaded != UNKNOWN_UPLOADS
+
+
 def may_lack_unreported(partition: Partition, image: MetadataImage) -> bool:
     """Whether a waiting leader may have lost records that an earlier release has uploaded without reporting them."""
     log, state = partition.log, image.topics.partition(*partition.key)
-    if state is None or not partition.awaits_bucket:
-        return False
-    if image.features.has_release(Release.FOURTH) and state.uploaded != UNKNOWN_UPLOADS:
+    if state is None or not partition.awaits_bucket or is_all_reported(partition, image):
         return False
     if log.has_remote_part or log.log_end_offset == log.short_end:
         return True

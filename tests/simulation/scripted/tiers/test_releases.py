@@ -186,3 +186,23 @@ def test_a_start_that_came_from_a_leader_without_tiers_deletes_nothing(is_follow
         assert await values(site) == ALL | {3: b"d", 4: b"e"}
 
     run(script, first=SECOND_COMMIT, brokers=2)
+
+
+def test_a_leader_without_its_first_files_asks_the_bucket_though_the_metadata_names_none():
+    async def script(site):
+        [node] = site.cluster.brokers
+        await upload(site, *ALL.values())
+        await write(site, b"d")
+        await node.stop()
+        [files] = (each.root.names["t-0"].names for each in node.platters.values() if "t-0" in each.root.names)
+        for name in [name for name in files if name.startswith("0" * 20)]:
+            del files[name]
+        site.cluster.store.moods[""], node.release = "down", Release()
+        node.start()
+        await until(lambda: site.cluster.is_ready() and site.leader(*PLACE), PATIENCE, "nobody leads")
+        assert site.leader(*PLACE).awaits_bucket
+        site.cluster.store.moods.clear()
+        await write(site, b"e")
+        assert await values(site) == ALL | {3: b"d", 4: b"e"}
+
+    run(script)
