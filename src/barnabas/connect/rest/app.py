@@ -24,6 +24,7 @@ from barnabas.connect.rest.calls import Answer, Call, Handler
 from barnabas.connect.rest.settings import ORIGINS, RestSettings
 from barnabas.connect.runtime.plugins import PluginError
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.permissions import AccessError
 
 log = get_logger("barnabas.connect.rest")
 
@@ -58,7 +59,7 @@ class Api:
             with trio.move_on_after(_REQUEST_SECONDS):
                 return await self._answer(request)
             return _error(500, "Request timed out")
-        except Refusal as refusal:
+        except (Refusal, AccessError) as refusal:
             return _error(refusal.status, str(refusal))
         except (PluginError, SettingError) as error:
             return _error(400, str(error))

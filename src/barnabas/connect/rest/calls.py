@@ -14,6 +14,7 @@ from starlette.requests import Request
 from barnabas.connect.connector_files import config_of_json
 from barnabas.connect.herder.herder import Herder
 from barnabas.connect.herder.refusals import BadRequest, Refusal
+from barnabas.service.access.callers import NOBODY, Caller
 
 
 class UnsupportedMediaType(Refusal):
@@ -33,6 +34,7 @@ class Answer:
 class Call:
     herder: Herder
     request: Request
+    caller: Caller = NOBODY
 
     @property
     def name(self) -> str:

@@ -1,0 +1,69 @@
+"""A person's password or token, and how it travels to the brokers and to other services. No I/O."""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from barnabas.client.errors import ConfigurationError
+
+_LONGEST: Final = 16 * 1024
+_TOKEN: Final = re.compile(r"[A-Za-z0-9._~+/-]+=*")
+
+
+@dataclass(frozen=True, slots=True)
+class Credentials:
+    """Nobody need have checked them yet."""
+
+    name: str
+    secret: str = field(repr=False)
+    is_token: bool = False
+
+    @classmethod
+    def of_token(cls, token: str) -> Credentials:
+        """The name is the token's subject. It serves only for logs and pages: the brokers decide whose token it is."""
+        try:
+            name = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))["sub"]
+        except (ValueError, LookupError, TypeError, RecursionError):
+            name = None
+        return cls(name if name and isinstance(name, str) else "(a token without a subject)", token, is_token=True)
+
+    @classmethod
+    def of_header(cls, header: str) -> Credentials | None:
+        """None if the Authorization header is empty or malformed."""
+        scheme, _, given = header.partition(" ")
+        scheme, given = scheme.lower(), given.strip()
+        if len(given) > _LONGEST or not _TOKEN.fullmatch(given):
+            return None
+        if scheme == "bearer":
+            return cls.of_token(given)
+        try:
+            login = base64.b64decode(given, validate=True)
+        except ValueError:
+            return None
+        try:
+            text = login.decode()
+        except UnicodeDecodeError:
+            text = login.decode("latin-1")  # as Python's requests sends it
+        name, _, password = text.partition(":")
+        return cls(name, password) if scheme == "basic" and name and password else None
+
+    @property
+    def header(self) -> str:
+        if self.is_token:
+            return f"Bearer {self.secret}"
+        return "Basic " + base64.b64encode(f"{self.name}:{self.secret}".encode()).decode()
+
+    def for_kafka(self, own: Mapping[str, Any]) -> dict[str, Any]:
+        """A service's arguments for a client, with this login in place of its own. Raises ConfigurationError."""
+        arguments = {name: value for name, value in own.items() if not name.startswith("sasl_")}
+        if self.is_token:
+            return arguments | {"sasl_mechanism": "OAUTHBEARER", "sasl_oauthbearer_token": lambda: self.secret}
+        mechanism = own.get("sasl_mechanism")
+        if mechanism in ("GSSAPI", "OAUTHBEARER"):
+            raise ConfigurationError(f"users cannot log in with a password under {mechanism}")
+        return arguments | {"sasl_mechanism": mechanism, "sasl_username": self.name, "sasl_password": self.secret}
