@@ -2,28 +2,17 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 import trio
 
 from barnabas.connect.client import ConnectClient, WorkerError
-from barnabas.connect.runtime.plugins import Plugins
-from barnabas.connect.runtime.secrets import Secrets
 from barnabas.operations.declared.connector_plans import DIGEST, ConnectorPlan, with_digest
-from barnabas.operations.declared.declaration import MASK
 from barnabas.operations.declared.state import RealConnector
+from barnabas.service.masking import MASK, Masker
 
 _PAUSES: Final = (0.1, 0.3, 1, 2, 4, 8)
-_SECRET_NAME: Final = re.compile(r"(?:credentials?[._-]json|connection[._-]?string|[._-]pass)$", re.IGNORECASE)
-_SECRET_TEXT: Final = re.compile(
-    r"PRIVATE KEY-----|https?://[^\s/:@$]+:?@|jdbc:oracle:\w+:[^/@]+/[^@$]|\bBearer [^\s$]"
-    r'|(?:password|secret|token|api[_-]?key)"\s*:\s*"[^"$]|https://hooks\.slack\.com/'
-    r'|\b(?:authorization|cookie|[\w-]{0,40}(?:api[_-]?key|token|secret))"?\s*:\s*"?(?!(?:\w+ )?\$\{)[^\s"]',
-    re.IGNORECASE,
-)
-"""An export goes into git, so it leaves out more than workers mask."""
 
 
 class Workers(ConnectClient):
@@ -60,13 +49,13 @@ class Workers(ConnectClient):
 
     async def secret_names(self, config: Mapping[str, str]) -> set[str]:
         """Java's workers mask nothing, so the names and the types of the settings decide."""
-        typed = {key for key, text in config.items() if _SECRET_NAME.search(key) or _SECRET_TEXT.search(text)}
+        typed: set[str] = set()
         for key, plugin in config.items():
             is_step = key.startswith(("transforms.", "predicates.")) and key.endswith(".type")
             if key == "connector.class" or key.endswith(".converter") or is_step:
                 prefix = "" if key == "connector.class" else f"{key.removesuffix('.type')}."
                 typed.update(prefix + name for name in await self._passwords_of(plugin))
-        return _masked(config) | {name for name in typed & config.keys() if _masked({"password": config[name]})}
+        return Masker(config, typed).with_secrets()
 
     async def objections(self, config: Mapping[str, str]) -> list[str]:
         try:
@@ -74,7 +63,7 @@ class Workers(ConnectClient):
             texts = [f"{value['name']}: {error}" for value in values for error in value["errors"] if error]
         except WorkerError as error:
             texts = [str(error)]
-        return [_secrets(config).scrubbed(text) for text in texts]
+        return [Masker(config).scrubbed(text) for text in texts]
 
     async def carry_out(self, name: str, plan: ConnectorPlan, state: str | None) -> None:
         """A connector that is to rest never runs with the new config, and one that is to run never with the old."""
@@ -84,12 +73,12 @@ class Workers(ConnectClient):
             try:
                 await self._configure(name, plan.config, state if plan.creates else None)
             except WorkerError as error:
-                raise WorkerError(error.status, _secrets(plan.config).scrubbed(str(error))) from None
+                raise WorkerError(error.status, Masker(plan.config).scrubbed(str(error))) from None
         if plan.action == "resume":
             await self.change_state(name, plan.action)
 
     async def _configure(self, name: str, config: Mapping[str, str], first_state: str | None) -> None:
-        sent = with_digest(config) if _masked(config) else config
+        sent = with_digest(config) if Masker(config).with_secrets() else config
         if first_state in ("paused", "stopped"):
             answer = await self.create(name, sent, initial_state=first_state.upper())
         else:
@@ -104,11 +93,3 @@ class Workers(ConnectClient):
             if error.status not in (400, 404):
                 raise
             return []
-
-
-def _secrets(config: Mapping[str, str]) -> Secrets:
-    return Secrets(config, Plugins(), imports=False)
-
-
-def _masked(config: Mapping[str, str]) -> set[str]:
-    return {name for name, value in _secrets(config).masked().items() if MASK in value}

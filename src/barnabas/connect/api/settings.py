@@ -35,11 +35,10 @@ from typing import (
 )
 
 from barnabas.connect.api.errors import SettingError
+from barnabas.service.masking import MASK as MASK
 
 Importance = Literal["high", "medium", "low"]
 Kind = Literal["string", "int", "float", "boolean", "list", "path", "prefix"]
-MASK: Final = "[hidden]"
-"""Stands for a secret in answers, traces and logs."""
 
 _KINDS: Final[Mapping[object, Kind]] = {
     str: "string",

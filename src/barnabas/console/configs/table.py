@@ -13,11 +13,11 @@ from barnabas.client.admin import BROKER, GROUP, TOPIC, Admin, ConfigValue
 from barnabas.client.errors import BrokerError
 from barnabas.console.frame import Problem, Visit, listing
 from barnabas.console.frame.recent import recently
+from barnabas.service.masking import may_have_secret
 
 EVERY_BROKER: Final = "default"
 KINDS: Final[Mapping[str, int]] = {"topic": TOPIC, "broker": BROKER, "group": GROUP}
-_SECRET: Final = re.compile(r"password|secret|jaas|keystore\.key$|access\.key", re.IGNORECASE)
-_NOT_SECRET: Final = re.compile(r"\.(ms|class|algorithm|iterations|length|enable)$")
+_NOT_SECRET: Final = re.compile(r"\.(ms|class|algorithm|iterations|length|enable|url)$")
 
 
 class Owner(Struct, frozen=True):
@@ -54,7 +54,7 @@ class Owner(Struct, frozen=True):
 
 def looks_secret(setting: str) -> bool:
     """Whether the name says that the value is secret. Brokers do not describe all settings before they are set."""
-    return _SECRET.search(setting) is not None and _NOT_SECRET.search(setting) is None
+    return may_have_secret(setting) and _NOT_SECRET.search(setting) is None
 
 
 async def settings_of(visit: Visit, kind: str, name: str) -> dict[str, Any]:

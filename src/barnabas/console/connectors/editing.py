@@ -5,9 +5,10 @@ from __future__ import annotations
 from typing import Any, Final, NamedTuple
 
 from barnabas.connect.client import ConnectClient
-from barnabas.console.connectors.worker import MASK, definitions_of, masked, scrubbed, secret_names, worker_of
+from barnabas.console.connectors.worker import definitions_of, masker_of, worker_of
 from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
+from barnabas.service.masking import MASK, Masker
 
 _PREFIX: Final = "setting:"
 _FIXED: Final = ("name", "connector.class")
@@ -38,8 +39,8 @@ async def _subject(visit: Visit, form: Form) -> _Subject:
 
 async def _fields(visit: Visit, form: Form) -> list[Field]:
     _, _, definitions, stored = await _subject(visit, form)
-    secrets = secret_names(definitions, stored)
-    shown, defined = masked(stored, secrets), {each["name"]: each for each in definitions}
+    masker = masker_of(definitions, stored)
+    shown, defined = masker.masked(), {each["name"]: each for each in definitions}
     offered = sorted(
         (each for each in definitions if _is_required(each) or each["importance"] in _ORDER),
         key=lambda each: (not _is_required(each), _ORDER.get(each["importance"], 2)),
@@ -47,9 +48,17 @@ async def _fields(visit: Visit, form: Form) -> list[Field]:
     names = [name for name in dict.fromkeys([*stored, *(each["name"] for each in offered)]) if name not in _FIXED]
     return [
         *([Field("connector", kind="hidden")] if stored else [Field("class", kind="hidden"), _NAME]),
-        *(_field(name, defined.get(name), shown.get(name, ""), is_secret=name in secrets) for name in names),
+        *(
+            _field(name, defined.get(name), shown.get(name, ""), is_secret=_is_password(masker, shown, name))
+            for name in names
+        ),
         Field("more", "Other settings", "textarea", help="A `name=value` on each line, such as those of transforms."),
     ]
+
+
+def _is_password(masker: Masker, shown: dict[str, str], name: str) -> bool:
+    """A reference to a secret gets an ordinary input."""
+    return masker.is_secret(name) and shown.get(name, "") in ("", MASK)
 
 
 def _is_required(definition: Any) -> bool:
@@ -75,11 +84,12 @@ def _field(name: str, definition: Any, value: str, *, is_secret: bool) -> Field:
 
 def _wanted(subject: _Subject, form: Form) -> dict[str, str]:
     """A value that is as the form showed it stands for the stored one. An emptied input removes its setting."""
-    stored, secrets = subject.stored, secret_names(subject.definitions, subject.stored)
-    shown, config = masked(stored, secrets), dict(stored)
+    stored, masker = subject.stored, masker_of(subject.definitions, subject.stored)
+    shown, config = masker.masked(), dict(stored)
     for key, text in form.items:
         name, value = key.removeprefix(_PREFIX), text.replace("\r\n", "\n")
-        is_as_shown = name in stored and value == ("" if name in secrets else shown[name].replace("\r\n", "\n"))
+        in_form = "" if _is_password(masker, shown, name) else shown.get(name, "").replace("\r\n", "\n")
+        is_as_shown = name in stored and value == in_form
         if key.startswith(_PREFIX) and not is_as_shown:
             config.pop(name, None)
             config |= {name: value} if value else {}
@@ -98,9 +108,9 @@ async def _plan(visit: Visit, form: Form) -> Plan:
             raise Problem(f"{key}: you have changed it, so give the secret in place of {MASK}.", field=_PREFIX + key)
     for each in (await worker.validate(config))["configs"]:
         if (value := each["value"]) and value["errors"]:
-            said = scrubbed(str(value["errors"][0]), stored, secret_names(definitions, stored))
+            said = masker_of(definitions, stored).scrubbed(str(value["errors"][0]))
             raise Problem(f"{value['name']}: {said}", field=_PREFIX + value["name"])
-    shown = masked(config, secret_names(definitions, config))
+    shown = masker_of(definitions, config).masked()
     changes = [f"{key} = {shown[key]}" for key in config if config[key] != stored.get(key)]
     changes += [f"{key} is removed" for key in stored if key not in config]
 

@@ -9,7 +9,7 @@ from typing import Any
 from starlette.responses import Response
 
 from barnabas.connect.client import WorkerError
-from barnabas.console.connectors.worker import definitions_of, masked, scrubbed, secret_names, worker_of
+from barnabas.console.connectors.worker import definitions_of, masker_of, worker_of
 from barnabas.console.frame import Visit, explain, listing
 
 
@@ -50,7 +50,7 @@ async def connector_page(visit: Visit, name: str) -> Response:
     worker, shows_records = await worker_of(visit), not visit.console.settings.hidden_records
     config = (await worker.info(name))["config"]
     definitions = await definitions_of(worker, config.get("connector.class") or "")
-    secrets = secret_names(definitions, config)
+    masker = masker_of(definitions, config)
     parts: dict[str, Any] = {"status": None, "topics": [], "offsets": []}
     problems = []
     for part, ask in ("status", worker.status), ("topics", worker.topics), ("offsets", worker.offsets):
@@ -58,9 +58,9 @@ async def connector_page(visit: Visit, name: str) -> Response:
             parts[part] = await ask(name)
         except WorkerError as error:
             if error.status != 404:  # a new connector has no status yet
-                problems.append(explain(WorkerError(error.status, scrubbed(str(error), config, secrets))))
+                problems.append(explain(WorkerError(error.status, masker.scrubbed(str(error)))))
     for each in [parts["status"]["connector"], *parts["status"]["tasks"]] if parts["status"] else ():
-        each["trace"] = scrubbed(each.get("trace") or "", config, secrets)
+        each["trace"] = masker.scrubbed(each.get("trace") or "")
     offsets = [(_pairs(each["partition"]), _pairs(each["offset"])) for each in parts["offsets"] if shows_records]
     return visit.render(
         "connectors/connector.html",
@@ -68,7 +68,7 @@ async def connector_page(visit: Visit, name: str) -> Response:
         status=parts["status"],
         topics=sorted(parts["topics"]),
         offsets=listing(visit, offsets, {"partition": lambda row: row[0]}, lambda row: row[0]),
-        config=sorted(masked(config, secrets).items()),
+        config=sorted(masker.masked().items()),
         problems=problems,
         shows_records=shows_records,
     )

@@ -6,10 +6,10 @@ import shlex
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
-from urllib.parse import urlsplit
 
 from barnabas.console.frame.jobs import Job
 from barnabas.console.settings import ClusterSettings
+from barnabas.service.masking import without_login
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,20 +52,15 @@ def command_text(cluster: ClusterSettings, words: Sequence[str], stdin: str | No
     options = ["--bootstrap", cluster.bootstrap] if cluster.options is None else list(cluster.options)
     if words[0] == "schema" and cluster.registry is not None:  # these commands talk to no broker
         pairs = [pair for pair in zip(options[::2], options[1::2], strict=True) if pair[0] != "--bootstrap"]
-        urls = ",".join(map(_without_login, cluster.registry["url"].split(",")))
+        urls = without_login(cluster.registry["url"])
         options = [*(word for pair in pairs for word in pair), "--registry", urls]
     if words[0] == "connector" and cluster.connect is not None:
-        options = ["--url", _without_login(cluster.connect["url"])]
+        options = ["--url", without_login(cluster.connect["url"])]
     if words[0] == "sql" and cluster.sql is not None:
-        options = ["--url", _without_login(cluster.sql["url"])]
+        options = ["--url", without_login(cluster.sql["url"])]
     end = words.index("--") if "--" in words else len(words)
     line = " ".join(map(_quoted, ["barnabas", *words[:end], *options, *words[end:]]))
     return line if stdin is None else f"printf '%s\\n' {_quoted(stdin.removesuffix(chr(10)))} | {line}"
-
-
-def _without_login(url: str) -> str:
-    parts = urlsplit(url.strip())
-    return parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
 
 
 def _quoted(word: str) -> str:

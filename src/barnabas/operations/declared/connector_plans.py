@@ -12,8 +12,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Literal, TypeAlias
 
-from barnabas.operations.declared.declaration import MASK, WantedConnector
+from barnabas.operations.declared.declaration import WantedConnector
 from barnabas.operations.declared.state import RealConnector
+from barnabas.service.masking import MASK
 
 Action: TypeAlias = Literal["pause", "resume", "stop"]
 DIGEST: Final = "barnabas.apply.digest"

@@ -11,10 +11,9 @@ from barnabas.client.schemas.schema import Schema
 from barnabas.operations.declared.scope import Scope
 from barnabas.operations.declared.topic_plans import WantedTopic
 from barnabas.operations.declared.user_plans import WantedUser
+from barnabas.service.masking import forms_of, scrubbed
 
 SECTIONS: Final = ("topics", "users", "quotas", "schemas", "connectors")
-MASK: Final = "[hidden]"
-"""What workers show for a secret. In a declaration it stands for the secret that is stored."""
 DEFAULT_LEVEL: Final = "DEFAULT"
 
 
@@ -67,6 +66,4 @@ class Declaration:
 
     def scrubbed(self, text: str) -> str:
         """A server's message without the secrets that it may quote."""
-        for secret in sorted(self.secrets, key=len, reverse=True):
-            text = text.replace(secret, MASK).replace(repr(secret)[1:-1], MASK)
-        return text
+        return scrubbed(text, {form for secret in self.secrets for form in forms_of(secret)})

@@ -11,7 +11,7 @@ from barnabas.client.errors import BrokerError, ClientError
 from barnabas.operations.access.acls import authorizer_of
 from barnabas.operations.declared.claims import observe_claims
 from barnabas.operations.declared.connector_plans import is_sink, named_topics
-from barnabas.operations.declared.declaration import MASK, Declaration
+from barnabas.operations.declared.declaration import Declaration
 from barnabas.operations.declared.platform import Platform, caller_of, can_log_in, registry_of, workers_of
 from barnabas.operations.declared.scope import is_internal_topic, topic_of
 from barnabas.operations.declared.state import RealAccess, State
@@ -19,6 +19,7 @@ from barnabas.operations.declared.subjects import observe_schemas
 from barnabas.operations.declared.topics import mirror_copies, observe_topics
 from barnabas.operations.declared.users import observe_users
 from barnabas.protocol.errors import ErrorCode
+from barnabas.service.masking import MASK
 
 
 async def observe(platform: Platform, wanted: Declaration, sections: Collection[str]) -> State:

@@ -9,7 +9,7 @@ from typing import Final, TypeVar
 from barnabas.client.admin import QuotaEntity
 from barnabas.operations.declared import guards
 from barnabas.operations.declared.connector_plans import ConnectorPlan, plan_connector
-from barnabas.operations.declared.declaration import DEFAULT_LEVEL, MASK, Declaration, WantedVersion
+from barnabas.operations.declared.declaration import DEFAULT_LEVEL, Declaration, WantedVersion
 from barnabas.operations.declared.scope import (
     DEFAULT,
     is_internal_subject,
@@ -32,6 +32,7 @@ from barnabas.operations.declared.user_plans import (
 from barnabas.operations.losses import setting_loss
 from barnabas.operations.wording import counted
 from barnabas.protocol.acls import AclResource
+from barnabas.service.masking import MASK
 
 T = TypeVar("T")
 

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from barnabas.client.text_files import UnreadableText, read_text
-from barnabas.operations.declared.declaration import MASK
 from barnabas.operations.errors import InvalidInput
+from barnabas.service.masking import MASK
 
 PLACEHOLDER: Final = re.compile(r"\$(?P<escape>\$)?\{(?P<source>env|file):(?P<name>[^}:|]*)(?P<keep>(?:\||:-)[^}]*)?\}")
 _STANDARD: Final = "tag:yaml.org,2002:"

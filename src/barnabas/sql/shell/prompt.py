@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -18,13 +17,13 @@ from prompt_toolkit.history import FileHistory, History, InMemoryHistory
 from prompt_toolkit.key_binding import KeyBindings, KeyPressEvent
 from prompt_toolkit.lexers import Lexer
 
+from barnabas.service.masking import may_have_secret
 from barnabas.sql.language.keywords import KEYWORDS
 from barnabas.sql.language.scripts import is_complete
 from barnabas.sql.language.tokens import scan
 from barnabas.sql.shell.completion import Names
 from barnabas.sql.shell.directives import is_directive
 
-_SECRET: Final = re.compile(r"password|secret|token|credential|jaas|api.?key|://[^/\s]*@", re.IGNORECASE)
 _LOOK_SECONDS: Final = 0.05
 
 
@@ -34,7 +33,7 @@ def history_path() -> Path:
 
 class _PrivateHistory(FileHistory):
     def store_string(self, string: str) -> None:
-        if not _SECRET.search(string):
+        if not may_have_secret(string):
             with suppress(OSError):  # a full disk must not keep the statement from running
                 super().store_string(string)
 

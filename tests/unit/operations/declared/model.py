@@ -8,11 +8,11 @@ from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.connect.declared import Workers
 from barnabas.operations.declared import observing, topics, users
 from barnabas.operations.declared.connector_plans import DIGEST
-from barnabas.operations.declared.declaration import MASK
 from barnabas.operations.declared.platform import Platform
 from barnabas.operations.declared.user_plans import MECHANISM
 from barnabas.operations.schemas.subjects import own_level
 from barnabas.protocol.errors import ErrorCode
+from barnabas.service.masking import MASK
 from tests.support.registry.memory_registry import MemoryConnections
 
 

@@ -1,0 +1,139 @@
+"""Finds the secrets in settings, and keeps them out of answers, pages, exports, logs and errors. A core.
+
+A whole value is secret if its name says so, or its declaration. In other values only the secret part is masked: a URL's
+login, a parameter, a header's value or a field of JSON. A reference such as `${env:PASSWORD}` is no secret.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final
+from urllib.parse import quote, unquote
+
+MASK: Final = "[hidden]"
+
+_WORDS: Final = (
+    r"password|passwd|pwd|passphrase|secret|token|credentials?|authorization|signature|cookie"
+    r"|(?:secret|access|api|private|account|keystore|subscription)[._-]?key"
+)
+_SECRET_NAME: Final = re.compile(
+    rf"(?:{_WORDS}|jaas(?:\.config)?|user\.info|key\.pem|connection[._-]?string|[._-]pass)"
+    r"(?:[._-](?:json|base64|value|text|pem|old|new|\d+))?$",
+    re.IGNORECASE,
+)
+_SUSPICIOUS: Final = re.compile(rf"{_WORDS}|jaas", re.IGNORECASE)
+_IN_TEXT: Final = tuple(
+    re.compile(pattern, re.IGNORECASE)
+    for pattern in (
+        r"://[^\s/:]*+:((?:(?!://)\S)+)@",
+        r"\b(?:https?|wss?|nats)://([^\s/:?#]+)(?::|:x-oauth-basic)?@",
+        r"jdbc:oracle:\w+:[^\s/@:]++/((?:(?!jdbc:)\S)+)@",
+        r"://(?:hooks\.slack\.com/\w+/|discord(?:app)?\.com/api/webhooks/|[\w-]+\.webhook\.office\.com/)([^\s,]+)",
+        r"://api\.telegram\.org/bot([^\s/]+)",
+        rf"""(?:{_WORDS}|sig|[?&](?:key|code|auth|pass)) ?=(?: ?"([^"]*)"| ?'([^']*)'|\{{([^{{}}]*)\}}|([^&;\s]+))""",
+        rf'(?:{_WORDS})"\s*:\s*"((?:[^"\\]|\\.)*)',
+        r"(?:authorization|cookie|api[_-]?key|(?:^|[\s,|])(?:[\w-]{0,40}-)?(?:token|secret))"
+        r":[ \t]*+(?!\d{1,5}(?:[/,]|$))([^\r\n,|]+)",
+        r"""\bBearer ([^\s,|"']+)""",
+        r"(?s)PRIVATE KEY-----(.+?)(?:-----END[A-Z ]*-----|$)",
+    )
+)
+"""The last group that has matched is the secret."""
+_REFERENCE: Final = re.compile(r"\$\{[\w.-]+:[^{}]*\}")
+_BLANK: Final = "\0"
+_ONLY_REFERENCES: Final = re.compile(rf"(?:(?:Bearer|Basic|Token|ApiKey) )?{_BLANK}[{_BLANK}:]*", re.IGNORECASE)
+_SCHEME: Final = re.compile(r"^(?:Bearer|Basic|Token|ApiKey) ", re.IGNORECASE)
+_SHORTEST: Final = 3
+
+
+class Masker:
+    """The secrets of one configuration. `declared` names the settings that are secret whatever they are called."""
+
+    def __init__(self, config: Mapping[str, str], declared: Iterable[str] = ()) -> None:
+        self.config: Final = config
+        self._declared: Final = frozenset(declared)
+
+    def is_secret(self, name: str) -> bool:
+        """Whether the whole value of this setting is."""
+        return name in self._declared or is_secret_name(name)
+
+    def masked(self) -> dict[str, str]:
+        return {name: _with_masks(value, self._spans(name, value)) for name, value in self.config.items()}
+
+    def with_secrets(self) -> set[str]:
+        """The settings that have a secret in them, or a mask."""
+        return {name for name, value in self.masked().items() if MASK in value}
+
+    def secrets(self) -> set[str]:
+        """Each in all forms in which a message may quote it."""
+        found: list[str] = []
+        for name, value in self.config.items():
+            if spans := self._spans(name, value):
+                parts = [value[start:end] for start, end in (*spans, *_spans_in(value))]
+                found += [*parts, *(_SCHEME.sub("", part) for part in parts)]
+                found += [value.partition(":")[2]] if self.is_secret(name) else []
+        secrets = (each for each in map(str.strip, found) if len(each) >= _SHORTEST and not _is_public(_blanked(each)))
+        return {form for secret in secrets if secret != MASK for form in forms_of(secret)}
+
+    def scrubbed(self, text: str) -> str:
+        return scrubbed(text, self.secrets())
+
+    def _spans(self, name: str, value: str) -> list[tuple[int, int]]:
+        if self.is_secret(name):
+            return [] if _is_public(_blanked(value)) else [(0, len(value))]
+        return sorted(_spans_in(value))
+
+
+def is_secret_name(name: str) -> bool:
+    return _SECRET_NAME.search(name) is not None
+
+
+def may_have_secret(text: str) -> bool:
+    """A wide guess, for a name or a text that nothing describes."""
+    return _SUSPICIOUS.search(text) is not None or any(_spans_in(text))
+
+
+def forms_of(secret: str) -> set[str]:
+    return {secret, repr(secret)[1:-1], json.dumps(secret)[1:-1], unquote(secret), quote(secret, "", errors="replace")}
+
+
+def scrubbed(text: str, secrets: Iterable[str]) -> str:
+    """The text with a mask for each of them."""
+    for secret in sorted(secrets, key=len, reverse=True):
+        text = text.replace(secret, MASK)
+    return text
+
+
+def without_login(urls: str) -> str:
+    """One URL, or several with commas."""
+    parts = [url.strip().partition("://") for url in urls.split(",")]
+    return ",".join(scheme + separator + rest.rpartition("@")[2] for scheme, separator, rest in parts)
+
+
+def _spans_in(text: str) -> Iterator[tuple[int, int]]:
+    blanked = _blanked(text)
+    for pattern in _IN_TEXT:
+        for found in pattern.finditer(blanked):
+            if found.lastindex and not _is_public(found[found.lastindex]):
+                yield found.span(found.lastindex)
+
+
+def _blanked(text: str) -> str:
+    """The colons and words inside a reference would look like a login or a header."""
+    return _REFERENCE.sub(lambda found: _BLANK * len(found[0]), text)
+
+
+def _is_public(blanked: str) -> bool:
+    return not blanked or _ONLY_REFERENCES.fullmatch(blanked) is not None
+
+
+def _with_masks(text: str, spans: Iterable[tuple[int, int]]) -> str:
+    """The spans are sorted, and may overlap."""
+    parts, done = list[str](), 0
+    for start, end in spans:
+        if start > done or not parts:
+            parts += [text[done:start], MASK]
+        done = max(done, end)
+    return "".join(parts) + text[done:]
