@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -26,6 +27,7 @@ USERS: Final = "barnabas.http.users.file"
 READ_ONLY: Final = "barnabas.console.read.only"
 HIDDEN: Final = "barnabas.console.hidden.records"
 NAME: Final = "barnabas.console.cluster.name"
+_TOPIC_GLOB: Final = re.compile(r"(?:[\w.*?-]|\[!?[\w.-]+\])+", re.ASCII)
 _REGISTRY: Final = "schema.registry.url"
 _CONNECT: Final = "connect.url"
 _SQL: Final = "sql.url"
@@ -90,6 +92,11 @@ def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] 
         reader.number("barnabas.console.max.streams"),
         reader.number("barnabas.console.max.batch.bytes"),
         reader.number("barnabas.console.max.decoded.bytes"),
+    )
+    reader.mistakes.extend(
+        f"{HIDDEN}: no topic can match {pattern}. It is not a regular expression: * is any text, and ? one character"
+        for pattern in settings.hidden_records
+        if not _TOPIC_GLOB.fullmatch(pattern)
     )
     if reader.mistakes:
         raise SettingsError(reader.mistakes)

@@ -19,7 +19,7 @@ from barnabas.local.layout import Layout, NodeSpec
 from barnabas.local.secure.access import MECHANISM, ClientAccess
 from barnabas.local.secure.files import access_in
 from barnabas.local.secure.service_users import login_of
-from barnabas.local.services.grants import ALL_DATA, Grant
+from barnabas.local.services.grants import ALL_DATA, READ_ACLS, Grant
 from barnabas.local.services.service import Service
 from barnabas.protocol.acls import Acl, AclFilter, AclOperation, AclPattern, AclResource
 from barnabas.protocol.errors import ErrorCode
@@ -35,6 +35,7 @@ def enrol(layout: Layout, node: NodeSpec, service: Service) -> None:
         return
     admin = access_in(layout.security_directory, layout.bootstrap)
     login = login_of(service.role, admin)
+    grants = [*grants, READ_ACLS] if service.works_for_users else grants
     own, wide = _acls(login, grants), _acls(login, ALL_DATA if service.works_for_users else ())
     wanted, unwanted = (own, wide) if layout.least_permissions else (own | wide, set[Acl]())
     try:

@@ -7,7 +7,7 @@ import pytest
 from barnabas.connect.api import Settings, Source, setting
 from barnabas.connect.client import ConnectClient
 from barnabas.connect.data import SourceRecord
-from barnabas.console.connectors.worker import masked, secret_names
+from barnabas.console.connectors.worker import masker_of
 from tests.support.connect.workers import worker_in_thread
 from tests.support.console.browser import Browser
 from tests.support.console.running import running_console
@@ -98,12 +98,12 @@ def test_a_console_with_logins_refuses_a_worker_without(secure_kafka, worker):
 
 def test_the_passwords_that_javas_worker_shows_are_hidden():
     config = {"pin": "1", "a.password": "2", "url": "jdbc:x://h/d?password=3&b=c", "to": "https://u:4@h/", "n": "5"}
-    secrets = secret_names([{"name": "pin", "type": "PASSWORD"}], config)
-    assert list(masked(config, secrets).values()) == [
+    masker = masker_of([{"name": "pin", "type": "PASSWORD"}], config)
+    assert list(masker.masked().values()) == [
         "[hidden]",
         "[hidden]",
         "jdbc:x://h/d?password=[hidden]&b=c",
-        "https://[hidden]@h/",
+        "https://u:[hidden]@h/",
         "5",
     ]
 
@@ -121,8 +121,8 @@ def test_the_passwords_that_javas_worker_shows_are_hidden():
     ],
 )
 def test_secrets_are_hidden_in_their_other_forms(name, value):
-    secrets = secret_names([{"name": "db.password", "type": "STRING"}], {name: value})
-    assert "sesame" not in masked({name: value}, secrets)[name]
+    masker = masker_of([{"name": "db.password", "type": "STRING"}], {name: value})
+    assert "sesame" not in masker.masked()[name]
 
 
 def test_answers_in_javas_manner_and_malformed_ones(pages, monkeypatch):

@@ -51,6 +51,8 @@ class Source(Connector[S]):
     """Whether `rejected` tells a record's sender. Nothing is lost then, so a bad record never fails the task."""
     carries_bytes: ClassVar[bool] = False
     """Whether keys, values and headers are bytes, which need no converter of the worker's."""
+    topic_setting: ClassVar[str | None] = None
+    """The attribute of its settings that names the topic of all its records, if there is one."""
     poll_interval: float = 0.1
     """Seconds between a poll without records and the next, unless `context.wake` comes first."""
 

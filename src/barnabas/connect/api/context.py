@@ -93,6 +93,10 @@ class Context(Protocol):
         """`path` without symbolic links. Raises FatalError if the worker's file does not allow it."""
         ...
 
+    def why_closed(self, topic: str, cluster_id: str | None) -> str | None:
+        """For a connector with Kafka clients of its own: why it must leave this topic of a service alone, or None."""
+        ...
+
     def request_split(self) -> None:
         """Have the worker call `split` again, and restart the tasks if their shares differ."""
 

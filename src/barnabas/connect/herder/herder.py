@@ -20,15 +20,20 @@ from barnabas.connect.herder.config_store import ConfigStore
 from barnabas.connect.herder.groups import Alone, Distributed, Group
 from barnabas.connect.herder.jobs import Job
 from barnabas.connect.herder.loggers import Loggers
-from barnabas.connect.herder.refusals import BadRequest, Refusal
+from barnabas.connect.herder.refusals import BadRequest, Conflict, Forbidden, Refusal
+from barnabas.connect.herder.rights import Rights
 from barnabas.connect.herder.runner import Runner
 from barnabas.connect.herder.runs import Parts
 from barnabas.connect.herder.settings import HerderSettings
 from barnabas.connect.herder.status_board import StatusBoard
 from barnabas.connect.herder.statuses import Status
+from barnabas.connect.runtime.offsets.requests import sink_offsets
 from barnabas.connect.runtime.worker import Worker
+from barnabas.protocol.acls import AclOperation
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.callers import NOBODY, Caller
 from barnabas.service.changes import Changes
+from barnabas.service.own_topics import is_service_topic
 from barnabas.service.topic_log import Log, MemoryLog, TopicLog
 
 log = get_logger("barnabas.connect.herder")
@@ -38,7 +43,7 @@ _LAST_WORDS_SECONDS: Final = 5.0
 
 
 class Herder:
-    """Get one from `open`. Methods raise Refusal, or ClientError if the brokers fail. They set no time limit."""
+    """Get one from `open`. Methods raise Refusal, AccessError and ClientError. They set no time limit."""
 
     def __init__(self, parts: Parts, settings: HerderSettings, cluster_id: str | None) -> None:
         self.worker: Final = parts.worker
@@ -62,6 +67,9 @@ class Herder:
                 yield herder
 
     async def _start(self, nursery: trio.Nursery) -> None:
+        self.worker.note_cluster_id(self.cluster_id)
+        if (topic := self.settings.config_storage_topic) and not is_service_topic(topic):
+            log.warning("other services do not know this topic by its name; keep them out with ACLs", topic=topic)
         await self.worker.create_offsets_topic()
         await nursery.start(self._configs.follow)
         await nursery.start(self._parts.board.follow)
@@ -110,56 +118,104 @@ class Herder:
     def topics_of(self, name: str) -> list[str]:
         return sorted(self._parts.board.statuses.topics.get(name, ()))
 
-    async def offsets(self, name: str) -> Sequence[Mapping[str, Any]]:
-        config = decisions.existing(await self._configs.catch_up(), name).config
+    async def authorised(self, name: str, caller: Caller) -> Rights:
+        """Returns if the caller may see and change the connector as it is in `known_state`, or would if it existed."""
+        rights = await Rights.of(self.worker, caller)
+        while True:
+            version = self._version(name)
+            await rights.require(name, self.known_state.connectors.get(name))
+            if version == self._version(name):
+                return rights
+
+    def _version(self, name: str) -> int | None:
+        connector = self.known_state.connectors.get(name)
+        return None if connector is None else connector.version
+
+    async def _open(self, name: str, caller: Caller) -> tuple[Rights, Connector | None]:
+        await self._configs.catch_up()
+        return await self.authorised(name, caller), self.known_state.connectors.get(name)
+
+    async def offsets(self, name: str, caller: Caller = NOBODY) -> Sequence[Mapping[str, Any]]:
+        """A sink's group may also have offsets of topics that the caller may not see."""
+        rights, _ = await self._open(name, caller)
+        config = decisions.existing(self.known_state, name).config
         with self._without_secrets(config):
-            return await self.worker.offsets(config)
+            offsets = await self.worker.offsets(config)
+        if not rights.is_limited or self.worker.kind(config) != "sink":
+            return offsets
+        seen = await rights.topics(AclOperation.DESCRIBE, (each["partition"]["kafka_topic"] for each in offsets))
+        return [each for each in offsets if each["partition"]["kafka_topic"] in seen]
 
     # Changes
 
-    async def create(self, name: str, config: Config, target: Target | None = None) -> Config:
+    async def create(self, name: str, config: Config, target: Target | None = None, caller: Caller = NOBODY) -> Config:
         """Returns the config as it is stored."""
-        config = await self._checked(config, None)
+        config = await self._checked(config, None, await self.authorised(name, caller))
         await self._configs.write(partial(decisions.create, name, config, target))
         return config
 
-    async def put(self, name: str, config: Config) -> tuple[Config, Connector | None]:
+    async def put(self, name: str, config: Config, caller: Caller = NOBODY) -> tuple[Config, Connector | None]:
         """Returns the config as it is stored, and the connector as it was before."""
-        before = (await self._configs.catch_up()).connectors.get(name)
-        whole = await self._checked(config, before)
-        await self._configs.write(partial(decisions.put, name, whole, None if whole == config else before))
+        rights, before = await self._open(name, caller)
+        whole = await self._checked(config, before, rights)
+        await self._write(
+            name, before, rights, partial(decisions.put, name, whole, None if whole == config else before)
+        )
         return whole, before
 
-    async def patch(self, name: str, changes: Mapping[str, str | None]) -> tuple[Config, Connector]:
+    async def patch(
+        self, name: str, changes: Mapping[str, str | None], caller: Caller = NOBODY
+    ) -> tuple[Config, Connector]:
         """Like `put`. None removes a setting."""
-        before = decisions.existing(await self._configs.catch_up(), name)
+        rights, _ = await self._open(name, caller)
+        before = decisions.existing(self.known_state, name)
         if changes.get("name", name) != name:
             raise BadRequest("The name of a connector cannot be changed")
         patched = {**await self.worker.masked(before.config), **changes}
-        whole = await self._checked({key: value for key, value in patched.items() if value is not None}, before)
+        whole = await self._checked({key: value for key, value in patched.items() if value is not None}, before, rights)
         await self._configs.write(partial(decisions.put, name, whole, before))
         return whole, before
 
-    async def _checked(self, config: Config, before: Connector | None) -> Config:
-        """The config with the stored secrets in place of masks, if it is valid."""
+    async def _checked(self, config: Config, before: Connector | None, rights: Rights) -> Config:
+        """The config with its owner, and with the stored secrets in place of masks, if it is valid."""
         if "connector.class" not in config:
             raise BadRequest("Connector config contains no connector type")
         try:
             config = await self.worker.unmasked(config, before.config if before else {})
         except SettingError as error:
             raise _invalid([error]) from None
-        if errors := (await self.worker.validate(config)).errors:
-            raise _invalid(errors)
+        config, validation = await rights.validated(config)
+        if validation.errors:
+            raise _invalid(validation.errors)
         return config
 
-    async def delete(self, name: str) -> None:
-        await self._configs.write(partial(decisions.delete, name))
+    async def delete(self, name: str, caller: Caller = NOBODY) -> None:
+        await self._change(name, caller, partial(decisions.delete, name))
 
-    async def set_target(self, name: str, target: Target) -> None:
-        await self._configs.write(partial(decisions.set_target, name, target))
+    async def set_target(self, name: str, target: Target, caller: Caller = NOBODY) -> None:
+        await self._change(name, caller, partial(decisions.set_target, name, target))
 
-    async def restart(self, name: str, request: Restart) -> None:
-        await self._configs.write(partial(decisions.restart, name, request))
+    async def restart(self, name: str, request: Restart, caller: Caller = NOBODY) -> None:
+        await self._change(name, caller, partial(decisions.restart, name, request))
+
+    async def _change(self, name: str, caller: Caller, decide: decisions.Decision) -> None:
+        if not caller.is_kafka_user:
+            await self._configs.write(decide)
+            return
+        rights, before = await self._open(name, caller)
+        await self._write(name, before, rights, decide)
+
+    async def _write(self, name: str, before: Connector | None, rights: Rights, decide: decisions.Decision) -> None:
+        def if_unchanged(state: ConfigState) -> Sequence[Record]:
+            self._check_unchanged(name, before, rights)
+            return decide(state)
+
+        await self._configs.write(if_unchanged)
+
+    def _check_unchanged(self, name: str, before: Connector | None, rights: Rights) -> None:
+        """The caller was authorised only for the connector as it was `before`."""
+        if rights.is_limited and self._version(name) != (before.version if before else None):
+            raise Conflict(f"Connector {name} was changed by another request; try again")
 
     async def forget_topics(self, name: str) -> None:
         await self._parts.board.forget_topics(name)
@@ -168,13 +224,22 @@ class Herder:
         self.loggers.check(level)
         await self._configs.write(lambda _: [Record(namespace, LoggerLevel(level))])
 
-    async def change_offsets(self, name: str, offsets: Sequence[Mapping[str, Any]] | None) -> None:
+    async def change_offsets(
+        self, name: str, offsets: Sequence[Mapping[str, Any]] | None, caller: Caller = NOBODY
+    ) -> None:
         """None resets them all. It waits until no task of the connector can commit an offset any more."""
-        await self._configs.catch_up()
+        rights, before = await self._open(name, caller)
         config = self._stopped(name).config
+        if rights.is_limited and self.worker.kind(config) == "sink":
+            with self._without_secrets(config):
+                topics = {topic for topic, _ in sink_offsets(offsets or await self.worker.offsets(config))}
+            if await rights.topics(AclOperation.READ, topics) != topics:
+                raise Forbidden(f"{caller.name} may not read all topics whose offsets would change.")
+            config = self._stopped(name).config
         while not self._parts.predecessors_have_stopped(name) or self._parts.awaits_fencing(name):
             await self._parts.changes.next()
             config = self._stopped(name).config
+        self._check_unchanged(name, before, rights)
         with self._without_secrets(config):
             await (self.worker.reset_offsets(config) if offsets is None else self.worker.alter_offsets(config, offsets))
 

@@ -8,13 +8,16 @@ from typing import Any, Final
 from urllib.parse import quote
 
 from barnabas.connect.herder.config_records import Config, Restart, Target
-from barnabas.connect.herder.config_state import Connector
+from barnabas.connect.herder.config_state import ConfigState, Connector
 from barnabas.connect.herder.decisions import existing
 from barnabas.connect.herder.herder import Herder
 from barnabas.connect.herder.jobs import Job
 from barnabas.connect.herder.refusals import BadRequest, Forbidden, NotFound
+from barnabas.connect.herder.rights import Rights
 from barnabas.connect.herder.statuses import Status
 from barnabas.connect.rest.calls import Answer, Call, Handler, changes_of, config_of
+from barnabas.protocol.acls import AclOperation
+from barnabas.service.access.permissions import on_topic
 
 Json = dict[str, Any]
 _INITIAL_STATES: Final[Mapping[str, Target]] = {"RUNNING": "STARTED", "PAUSED": "PAUSED", "STOPPED": "STOPPED"}
@@ -23,14 +26,17 @@ _INITIAL_STATES: Final[Mapping[str, Target]] = {"RUNNING": "STARTED", "PAUSED": 
 
 
 async def list_connectors(call: Call) -> Answer:
-    connectors, wanted = (await call.herder.state()).connectors, call.request.query_params.getlist("expand")
+    rights, wanted = await Rights.of(call.herder.worker, call.caller), call.request.query_params.getlist("expand")
+    visible = await rights.visible((await call.herder.state()).connectors)
+    now = call.herder.known_state.connectors
+    connectors = {name: each for name, each in visible.items() if name in now and now[name].version == each.version}
     if not wanted:
         return Answer(200, sorted(connectors))
     expanded = {
         name: {"status": _status(call.herder, name)} if "status" in wanted else {} for name in sorted(connectors)
     }
     if "info" in wanted:
-        for name, connector in list(connectors.items()):  # they may change while it waits
+        for name, connector in connectors.items():
             expanded[name]["info"] = await _info(call.herder, name, connector.config, connector)
     return Answer(200, expanded)
 
@@ -38,7 +44,9 @@ async def list_connectors(call: Call) -> Answer:
 async def create(call: Call) -> Answer:
     body = await call.body()
     name = (changes_of({"name": body.get("name")})["name"] or "").strip()
-    config = await call.herder.create(name, _named(name, body.get("config")), initial_target(body.get("initial_state")))
+    config = await call.herder.create(
+        name, _named(name, body.get("config")), initial_target(body.get("initial_state")), call.caller
+    )
     return await _created(call, name, config)
 
 
@@ -49,35 +57,42 @@ def initial_target(given: object) -> Target | None:
 
 
 async def show(call: Call) -> Answer:
-    connector = existing(await call.herder.state(), call.name)
+    connector = existing(await _state(call), call.name)
     return Answer(200, await _info(call.herder, call.name, connector.config, connector))
 
 
 async def show_config(call: Call) -> Answer:
-    return Answer(200, await call.herder.worker.masked(existing(await call.herder.state(), call.name).config))
+    return Answer(200, await call.herder.worker.masked(existing(await _state(call), call.name).config))
 
 
 async def put_config(call: Call) -> Answer:
-    config, before = await call.herder.put(call.name, _named(call.name, await call.body()))
+    config, before = await call.herder.put(call.name, _named(call.name, await call.body()), call.caller)
     if before is None:
         return await _created(call, call.name, config)
     return Answer(200, await _info(call.herder, call.name, config, before))
 
 
 async def patch_config(call: Call) -> Answer:
-    config, before = await call.herder.patch(call.name, changes_of(await call.body()))
+    config, before = await call.herder.patch(call.name, changes_of(await call.body()), call.caller)
     return Answer(200, await _info(call.herder, call.name, config, before))
 
 
 async def delete(call: Call) -> Answer:
-    await call.herder.delete(call.name)
+    await call.herder.delete(call.name, call.caller)
     return Answer(204)
 
 
 async def list_tasks(call: Call) -> Answer:
-    configs = existing(await call.herder.state(), call.name).tasks.configs
+    configs = existing(await _state(call), call.name).tasks.configs
     masked = [await call.herder.worker.masked(config) for config in configs]
     return Answer(200, [{"id": _task_id(call.name, task), "config": config} for task, config in enumerate(masked)])
+
+
+async def _state(call: Call) -> ConfigState:
+    """Raises AccessError unless the caller may see the connector in the path."""
+    state = await call.herder.state()
+    await call.herder.authorised(call.name, call.caller)
+    return state
 
 
 def _named(name: str, given: object) -> Config:
@@ -108,33 +123,33 @@ def _task_id(name: str, task: int) -> Json:
 
 
 async def show_status(call: Call) -> Answer:
-    existing(await call.herder.state(), call.name, "No status found for connector {}")
+    existing(await _state(call), call.name, "No status found for connector {}")
     return Answer(200, _status(call.herder, call.name))
 
 
 async def show_task_status(call: Call) -> Answer:
     job = _task_in_path(call)
-    await call.herder.state()
+    await _state(call)
     if (status := call.herder.status_of(job)) is None:
         raise NotFound(f"No status found for task {job}")
     return Answer(200, _job_status(job, status))
 
 
 async def change_target(target: Target, call: Call) -> Answer:
-    await call.herder.set_target(call.name, target)
+    await call.herder.set_target(call.name, target, call.caller)
     return Answer(204 if target == "STOPPED" else 202)
 
 
 async def restart(call: Call) -> Answer:
     request = Restart(call.flag("includeTasks"), call.flag("onlyFailed"))
-    existing(await call.herder.state(), call.name, "Unknown connector: {}")
+    existing(await _state(call), call.name, "Unknown connector: {}")
     plan = _status(call.herder, call.name, request)
-    await call.herder.restart(call.name, request)
+    await call.herder.restart(call.name, request, call.caller)
     return Answer(204) if request == Restart() else Answer(202, plan)
 
 
 async def restart_task(call: Call) -> Answer:
-    await call.herder.restart(call.name, Restart(task=_task_in_path(call).task))
+    await call.herder.restart(call.name, Restart(task=_task_in_path(call).task), call.caller)
     return Answer(204)
 
 
@@ -174,13 +189,16 @@ def _job_status(job: Job, status: Status, restart: Restart | None = None) -> Jso
 
 async def show_topics(call: Call) -> Answer:
     _check_tracking(call)
-    return Answer(200, {call.name: {"topics": call.herder.topics_of(call.name)}})
+    await _state(call)
+    wanted = [on_topic(AclOperation.DESCRIBE, topic) for topic in call.herder.topics_of(call.name)]
+    return Answer(200, {call.name: {"topics": sorted(each.name for each in await call.caller.granted(wanted))}})
 
 
 async def reset_topics(call: Call) -> Answer:
     _check_tracking(call)
     if not call.herder.settings.topic_tracking_allow_reset:
         raise Forbidden("Topic tracking reset is disabled.")
+    await _state(call)
     await call.herder.forget_topics(call.name)
     return Answer(202)
 
@@ -191,7 +209,7 @@ def _check_tracking(call: Call) -> None:
 
 
 async def show_offsets(call: Call) -> Answer:
-    return Answer(200, {"offsets": await call.herder.offsets(call.name)})
+    return Answer(200, {"offsets": await call.herder.offsets(call.name, call.caller)})
 
 
 async def alter_offsets(call: Call) -> Answer:
@@ -200,12 +218,12 @@ async def alter_offsets(call: Call) -> Answer:
         raise BadRequest("Partitions / offsets need to be provided for an alter offsets request")
     if not isinstance(offsets, list) or not all(isinstance(each, dict) for each in offsets):
         raise BadRequest("offsets must be a list of objects with a partition and an offset")
-    await call.herder.change_offsets(call.name, offsets)
+    await call.herder.change_offsets(call.name, offsets, call.caller)
     return Answer(200, {"message": "The offsets for this connector have been altered successfully"})
 
 
 async def reset_offsets(call: Call) -> Answer:
-    await call.herder.change_offsets(call.name, None)
+    await call.herder.change_offsets(call.name, None, call.caller)
     return Answer(200, {"message": "The offsets for this connector have been reset successfully"})
 
 

@@ -9,6 +9,7 @@ import trio
 
 import barnabas
 from barnabas.connect.herder.refusals import BadRequest, NotFound
+from barnabas.connect.herder.rights import Rights
 from barnabas.connect.rest.calls import Answer, Call, Handler, config_of
 from barnabas.connect.runtime.plugins import PluginError
 from barnabas.connect.runtime.validation import definition_json
@@ -55,9 +56,14 @@ async def validate(call: Call) -> Answer:
         raise BadRequest("Connector config contains no connector type")
     if not named.removesuffix("Connector").endswith(call.name.removesuffix("Connector")):
         raise BadRequest(f"Included connector type {named} does not match request type {call.name}")
-    if (stored := (await call.herder.state()).connectors.get(config.get("name", ""))) is not None:
+    rights, name = await Rights.of(worker, call.caller), config.get("name", "")
+    stored = (await call.herder.state()).connectors.get(name)
+    if name:
+        await rights.require(name, stored)
+    if stored is not None:
         config = await worker.unmasked(config, stored.config)
-    return Answer(200, (await worker.validate(config)).to_json())
+    _, validation = await rights.validated(config)
+    return Answer(200, validation.to_json())
 
 
 async def list_loggers(call: Call) -> Answer:

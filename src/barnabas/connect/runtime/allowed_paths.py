@@ -10,6 +10,7 @@ from typing import Final
 from barnabas.connect.api import FatalError
 from barnabas.connect.clients.guards import ALLOWED_PATHS
 from barnabas.connect.runtime.settings import DENIED_PATHS
+from barnabas.service.access.owners import ADMINISTER
 
 
 class AllowedPaths:
@@ -39,4 +40,10 @@ def _folded(path: str | Path) -> Path:
     return Path(os.path.realpath(path).casefold())
 
 
+class _Nowhere(AllowedPaths):
+    def real(self, path: Path) -> Path:
+        raise FatalError(f"only a user with {ADMINISTER} may use the worker's files")
+
+
+NOWHERE: Final = _Nowhere([])
 EVERYWHERE: Final = AllowedPaths(["/"])

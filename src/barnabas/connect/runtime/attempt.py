@@ -11,17 +11,23 @@ from typing import Any, Final, Literal
 import trio
 from msgspec import Struct, field
 
+from barnabas.client.admin.admin import Admin
 from barnabas.client.cluster import Cluster
-from barnabas.connect.api import ConnectError, RetriableError
+from barnabas.client.errors import BrokerError
+from barnabas.connect.api import ConnectError, FatalError, RetriableError
 from barnabas.connect.clients.settings import ClientSettings
 from barnabas.connect.runtime.contexts import Surroundings, TaskContext
+from barnabas.connect.runtime.needs import to_create
 from barnabas.connect.runtime.pipeline import Conversion, Failure, Pipeline
 from barnabas.connect.runtime.plan import Plan
 from barnabas.connect.runtime.secrets import Secrets
 from barnabas.connect.runtime.settings import WorkerSettings
 from barnabas.connect.runtime.statistics import Statistics
 from barnabas.connect.runtime.threads import Runner, soon
+from barnabas.protocol.acls import AclOperation
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.owners import OwnerRights
+from barnabas.service.access.permissions import on_topic
 
 State = Literal["UNASSIGNED", "RUNNING", "PAUSED", "FAILED", "RESTARTING"]
 
@@ -96,6 +102,8 @@ class Attempt(Struct):
     secrets: Secrets
     statistics: Statistics
     show: Callable[[State], None]
+    rights: OwnerRights
+    cluster_id: str | None
     context: TaskContext | None = None
     """Set just before the plugin's `start`."""
     asked_to_stop: trio.Event = field(default_factory=trio.Event)
@@ -104,11 +112,36 @@ class Attempt(Struct):
     def cluster(self, settings: ClientSettings, role: str) -> Cluster:
         return self.connect(settings, f"connector-{role}-{self.plan.name}-{self.number}")
 
+    def why_closed(self, topic: str, cluster_id: str | None = None) -> str | None:
+        """None if the task may read it. Only the services of the worker's own cluster count."""
+        if cluster_id and self.cluster_id and cluster_id != self.cluster_id:
+            return None
+        return self.worker.why_closed(topic, to_write=False, trusted=self.plan.trusted)
+
+    async def require_writable(self, topic: str) -> None:
+        """To write to a missing topic creates it. Raises FatalError, AccessError and ClientError."""
+        if why := self.worker.why_closed(topic, to_write=True, trusted=self.plan.trusted):
+            raise FatalError(why)
+        await self.rights.require([on_topic(AclOperation.WRITE, topic)])
+        if not await self.rights.granted(to_create(topic)):
+            for settings in (self.plan.producer, self.plan.admin):
+                async with self.cluster(settings, "adminclient") as cluster:
+                    if isinstance((await Admin(cluster).describe_topics([topic]))[topic], BrokerError):
+                        await self.rights.require([on_topic(AclOperation.CREATE, topic)])
+
     def surroundings(self) -> Surroundings:
         token, plan = trio.lowlevel.current_trio_token(), self.plan
         wake, split = partial(soon, token, self.control.wake), partial(soon, token, self.listener.split_requested)
         return Surroundings(
-            plan.name, self.number, plan.share, plan.tolerant, self.runner, plan.paths.real, wake, split
+            plan.name,
+            self.number,
+            plan.share,
+            plan.tolerant,
+            self.runner,
+            plan.paths.real,
+            wake,
+            split,
+            self.why_closed,
         )
 
     def adopt(self, context: TaskContext) -> None:

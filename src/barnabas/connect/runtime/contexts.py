@@ -27,6 +27,7 @@ class Surroundings(Struct, frozen=True):
     allowed_path: Callable[[Path], Path]
     wake: Callable[[], None]
     request_split: Callable[[], None]
+    why_closed: Callable[[str, str | None], str | None] = lambda _topic, _cluster_id: None
 
 
 class TaskContext:
@@ -51,6 +52,9 @@ class TaskContext:
 
     def allowed_path(self, path: Path) -> Path:
         return self._surroundings.allowed_path(path)
+
+    def why_closed(self, topic: str, cluster_id: str | None) -> str | None:
+        return self._surroundings.why_closed(topic, cluster_id)
 
     def request_split(self) -> None:
         self._surroundings.request_split()

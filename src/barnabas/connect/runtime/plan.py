@@ -14,21 +14,26 @@ from dataclasses import replace
 from difflib import get_close_matches
 from typing import Any, Final, cast
 
+import msgspec
 from msgspec import Struct
 
 from barnabas.connect.api import Definition, FatalError, SettingError, Settings, Source, setting
 from barnabas.connect.api.settings import as_text, with_prefix
 from barnabas.connect.clients.settings import CLIENTS, ClientSettings, ConsumerSettings, ProducerSettings
 from barnabas.connect.runtime import topics
-from barnabas.connect.runtime.allowed_paths import AllowedPaths
+from barnabas.connect.runtime.allowed_paths import NOWHERE, AllowedPaths
 from barnabas.connect.runtime.builtin import Kind
 from barnabas.connect.runtime.common_settings import CommonSettings, SinkSettings, SourceSettings
 from barnabas.connect.runtime.overrides import overridden
 from barnabas.connect.runtime.plugins import CONNECTORS, PluginError, Plugins
 from barnabas.connect.runtime.settings import LENDS_LOGIN, REGISTRY_URL, WorkerSettings
+from barnabas.service.access.owners import ADMINISTER, Owner
+from barnabas.service.masking import without_login
 
 SHARE: Final = "task.share"
 """The one setting that a task's configuration adds to its connector's: its share of the work, as JSON."""
+OWNER: Final = "barnabas.connect.owner"
+"""The `Owner` is stored in the configuration, so no task can run without it. Requests neither see nor set it."""
 _ROLES: Final = ("key", "value", "header")
 _OF_TRANSACTIONS: Final = ("transaction.boundary", "transaction.boundary.interval.ms")
 
@@ -62,6 +67,8 @@ class Plan(Struct, frozen=True):
     topic_groups: list[topics.TopicGroup]
     paths: AllowedPaths
     share: Any
+    owner: Owner | None
+    trusted: bool
 
     @property
     def name(self) -> str:
@@ -72,6 +79,12 @@ class Plan(Struct, frozen=True):
         """Whether the task goes on after a bad record."""
         plugin = self.connector.plugin
         return self.common.tolerant or (issubclass(plugin, Source) and plugin.returns_bad_records)
+
+    @property
+    def only_topic(self) -> str:
+        """The topic of all of a source's records. It is empty if only the records can tell."""
+        name = getattr(self.connector.plugin, "topic_setting", None)
+        return getattr(self.connector.settings, name) if name and not self.steps else ""
 
     @property
     def group(self) -> str:
@@ -100,9 +113,12 @@ class Reading:
         """All settings that this configuration may have, by their full names."""
         self.idle: Final[list[str]] = []
         """The settings that are accepted without effect."""
-        self._worker, self._plugins, self._paths = worker, plugins, paths
-        self._lends_login: Final = trusted or worker.lends_login
-        self._config: Final = self._resolved(config, trusted)
+        self._owner: Final = owner_of(config)
+        """No ACL covers the worker's files, providers and logins, so a connector with an owner gets none of them."""
+        self._worker, self._plugins, self._trusted = worker, plugins, trusted
+        self._paths: Final = NOWHERE if self._owner else paths
+        self._lends_login: Final = trusted or (worker.lends_login and not self._owner)
+        self._config: Final = self._resolved(with_owner(config, None), trusted)
         self._unread: Final = dict(self._config)
         self._unread.pop("barnabas.apply.digest", None)  # only `barnabas apply` reads it
         self.plan: Final = self._read()
@@ -112,6 +128,8 @@ class Reading:
         for name in config:
             if name not in ("name", "connector.class", SHARE):
                 with self._about(name):
+                    if self._owner and providers.are_named_in(config[name]):
+                        raise ValueError(f"only a user with {ADMINISTER} may use the worker's config providers")
                     values[name] = providers.resolve(config[name], from_request=not trusted)
         return values
 
@@ -152,6 +170,8 @@ class Reading:
             topic_groups=groups,
             paths=self._paths,
             share=share,
+            owner=self._owner,
+            trusted=self._trusted,
         )
 
     # The parts of a configuration
@@ -168,10 +188,12 @@ class Reading:
         kind: type[Settings] = plugin.settings_class
         if not named:
             # A connector that changes a setting could send the worker's secrets to an address of its choice.
-            kept = [each for each in kind.definitions() if given and each.secret]
+            kept = [each for each in kind.definitions() if (given or self._owner) and each.secret]
             inherited = {key: value for key, value in of_default.items() if not any(each.covers(key) for each in kept)}
         if any(each.name == REGISTRY_URL for each in kind.definitions()):
-            lent = self._worker.registry_for(inherited | given)
+            if self._owner and REGISTRY_URL in inherited:
+                inherited[REGISTRY_URL] = without_login(inherited[REGISTRY_URL])
+            lent = self._worker.registry_for(inherited | given, with_login=not self._owner)
             inherited = {key: value for key, value in lent.items() if kind.has(key)} | inherited
         return self._part(
             plugin, f"{name}.", inherited | given, listed=bool(named), trusted=inherited.keys() - given.keys()
@@ -241,10 +263,9 @@ class Reading:
     def _check_against_worker(self, connector: Part | None, common: CommonSettings) -> None:
         own_offsets = ("offsets.storage.topic", self._worker.offset_storage_topic)
         for name, topic in common.named_topics():
-            if topic == self._worker.config_storage_topic:
-                self._refuse(name, f"{topic} holds the workers' configurations, and connectors may not use it")
-            elif topic in self._worker.own_topics and (name, topic) != own_offsets and name != "topics":
-                self._refuse(name, f"{topic} belongs to the workers, and connectors may not write to it")
+            why = self._worker.why_closed(topic, to_write=name != "topics", trusted=self._trusted)
+            if why and (name, topic) != own_offsets:
+                self._refuse(name, why)
         if connector is None or not isinstance(common, SourceSettings):
             return
         if not self._worker.exactly_once:
@@ -282,6 +303,8 @@ class Reading:
                             check(path)
         if len(self.problems) == earlier and not self._lends_login:  # to find a login, a plugin may open its files
             advice = f"set it, or lend the worker's own login with {LENDS_LOGIN}=true in its file"
+            if self._owner:
+                advice = f"set it: only a user with {ADMINISTER} may borrow the worker's own login"
             with self._about(prefix):
                 for name in settings.borrowed_logins():
                     self._refuse(prefix + name, advice)
@@ -332,6 +355,15 @@ class Reading:
             self._refuse(error.name, error.problem)
         except (FatalError, ValueError) as error:
             self._refuse(name, str(error))
+
+
+def owner_of(config: Mapping[str, str]) -> Owner | None:
+    return msgspec.json.decode(config[OWNER], type=Owner) if OWNER in config else None
+
+
+def with_owner(config: Mapping[str, str], owner: Owner | None) -> dict[str, str]:
+    rest = {name: value for name, value in config.items() if name != OWNER}
+    return rest if owner is None else rest | {OWNER: msgspec.json.encode(owner).decode()}
 
 
 def common_settings_of(connector: type[Any]) -> type[CommonSettings]:

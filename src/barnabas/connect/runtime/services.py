@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
 from typing import Final
 
+from barnabas.client.admin.admin import Admin
 from barnabas.client.background import Background
 from barnabas.client.cluster import Cluster
 from barnabas.client.security import SecuritySettings
@@ -22,7 +23,9 @@ from barnabas.connect.runtime.plugins import Plugins
 from barnabas.connect.runtime.settings import WorkerSettings
 from barnabas.connect.runtime.threads import Inline, PlainThread, Runner, TrioThread, is_async
 from barnabas.net.transport import Network
+from barnabas.protocol.acls import Acl
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.owners import Owners
 
 _log: Final = get_logger("barnabas.connect")
 
@@ -46,6 +49,12 @@ class Services:
         self._named_idle: Final[set[tuple[str, str]]] = set()
         self._paths: Final = AllowedPaths(settings.allowed_paths, settings.denied_paths)
         self.offsets: Final = self._own_store()
+        self.owners: Final = Owners(self._list_acls)
+        self.cluster_id: str | None = None
+
+    async def _list_acls(self) -> list[Acl]:
+        async with self.cluster(self.settings, "connect-acls") as cluster:
+            return await Admin(cluster).describe_acls()
 
     def _own_store(self) -> OffsetStore:
         settings = self.settings

@@ -11,9 +11,11 @@ from barnabas.connect.api.settings import with_prefix
 from barnabas.connect.clients.guards import ALLOWED_PATHS
 from barnabas.connect.clients.settings import CLIENTS, ClientSettings
 from barnabas.runtime.settings.config_providers import ConfigProviders
+from barnabas.service.own_topics import is_service_topic
 
 DENIED_PATHS: Final = "barnabas.connect.denied.paths"
 LENDS_LOGIN: Final = "barnabas.connect.lend.cloud.login"
+OPEN_TOPICS: Final = "barnabas.connect.open.topics"
 _JSON: Final = "org.apache.kafka.connect.json.JsonConverter"
 _REGISTRY: Final = "schema.registry."
 _OF_REGISTRY_TRUST: Final = ("url", "ssl.truststore.location", "ssl.truststore.password")
@@ -88,6 +90,9 @@ class WorkerSettings(ClientSettings):
 
     allowed_paths: list[str] = setting("The files and folders that connectors may use.", default=[], name=ALLOWED_PATHS)
     denied_paths: list[str] = setting("The exceptions among the allowed paths.", default=[], name=DENIED_PATHS)
+    open_topics: list[str] = setting(
+        "Topics of services that connectors may use all the same, such as `_schemas`.", default=[], name=OPEN_TOPICS
+    )
     lends_login: bool = setting(
         "Whether connectors without keys may use the worker's own AWS variables or role.",
         default=False,
@@ -132,6 +137,16 @@ class WorkerSettings(ClientSettings):
             if topic
         }
 
+    def why_closed(self, topic: str, *, to_write: bool, trusted: bool) -> str | None:
+        """None if a connector may use the topic. `trusted`: the operator wrote its configuration."""
+        if topic in self.own_topics and to_write:
+            return f"{topic} belongs to the workers, and connectors may not write to it"
+        if topic == self.config_storage_topic:
+            return f"{topic} holds the workers' configurations, and connectors may not use it"
+        if (topic in self.own_topics or is_service_topic(topic)) and not (trusted or topic in self.open_topics):
+            return f"{topic} belongs to a service, and is not in the worker's {OPEN_TOPICS}"
+        return None
+
     @property
     def exactly_once(self) -> bool:
         return self.exactly_once_source_support == "enabled"
@@ -157,7 +172,7 @@ class WorkerSettings(ClientSettings):
         """The class and the settings of the converter for "key", "value" or "header"."""
         return getattr(self, f"{role}_converter"), getattr(self, f"of_{role}_converter")
 
-    def registry_for(self, converter: Mapping[str, str]) -> dict[str, str]:
+    def registry_for(self, converter: Mapping[str, str], *, with_login: bool = True) -> dict[str, str]:
         """What a converter with these settings gets of the worker's registry. The login goes to no other address, and
         to no converter that connects in its own way.
         """
@@ -166,7 +181,7 @@ class WorkerSettings(ClientSettings):
             return {}
         own = [name.removeprefix(_REGISTRY) for name in converter]
         lent: tuple[str, ...] = ("url",) if "ssl.truststore.location" in own else _OF_REGISTRY_TRUST
-        if not any(name.startswith(("basic.auth.", "ssl.")) for name in own):
+        if with_login and not any(name.startswith(("basic.auth.", "ssl.")) for name in own):
             lent += _OF_REGISTRY_LOGIN
         return {_REGISTRY + name: value for name, value in self.schema_registry.items() if name in lent}
 

@@ -30,7 +30,11 @@ from barnabas.connect.runtime.common_settings import SinkSettings
 from barnabas.connect.runtime.contexts import SinkTaskContext
 from barnabas.connect.runtime.dead_letters import DeadLetters
 from barnabas.connect.runtime.pipeline import Conversion, Failure, KeptRecord, Raw, Stage
+from barnabas.protocol.acls import AclOperation
+from barnabas.runtime.logging import get_logger
+from barnabas.service.access.permissions import on_topic
 
+_log: Final = get_logger("barnabas.connect")
 _TICK: Final = 1.0
 _LOOK_MS: Final = 30_000
 
@@ -99,6 +103,7 @@ class SinkLoop:
         )
         if not settings.topics:
             self._consumer.subscribe(())
+        self._left_out: set[str] = set()
         self._turn: Final = trio.Lock()
         self._unopened: set[Place] = set()
         self._batches: deque[_Batch] = deque()
@@ -138,8 +143,7 @@ class SinkLoop:
         while not self._is_over:
             try:
                 names = {topic.name for topic in await Admin(cluster).list_topics() if not topic.name.startswith("__")}
-                names.discard(attempt.worker.config_storage_topic)
-                wanted = await attempt.converting.call(sorted, filter(settings.reads, names))
+                wanted = await self._readable(await attempt.converting.call(sorted, filter(settings.reads, names)))
             except ClientError as error:
                 attempt.warn("new topics cannot be looked for", error)
             except SettingError as error:
@@ -150,6 +154,18 @@ class SinkLoop:
                 if wanted != subscribed and not self._is_over:
                     self._consumer.subscribe(subscribed := wanted)
             await trio.sleep((attempt.plan.consumer.metadata_max_age_ms or _LOOK_MS) / 1000)
+
+    async def _readable(self, topics: list[str]) -> list[str]:
+        """As for a consumer, a pattern does not match what is forbidden."""
+        attempt = self._attempt
+        wanted = [on_topic(AclOperation.READ, topic) for topic in topics if not attempt.why_closed(topic)]
+        granted = await attempt.rights.granted(wanted)
+        await attempt.rights.require(granted)
+        readable = {each.name for each in granted}
+        before, self._left_out = self._left_out, set(topics) - readable
+        if new := sorted(self._left_out - before):
+            _log.warning("topics.regex leaves out forbidden topics", connector=attempt.plan.name, topics=new)
+        return sorted(readable)
 
     async def _read(self) -> None:
         attempt, consumer, now = self._attempt, self._consumer, trio.current_time()

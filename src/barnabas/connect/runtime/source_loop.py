@@ -10,7 +10,7 @@ import trio
 
 from barnabas.client.background import Background
 from barnabas.client.errors import ClientError
-from barnabas.connect.api import FatalError, Offsets, RetriableError, Source
+from barnabas.connect.api import Offsets, RetriableError, Source
 from barnabas.connect.data import SourceRecord
 from barnabas.connect.runtime.attempt import Attempt
 from barnabas.connect.runtime.common_settings import SourceSettings
@@ -178,8 +178,7 @@ class SourceLoop:
     async def _prepare(self, topic: str) -> None:
         attempt, plan = self._attempt, self._attempt.plan
         if topic not in self._known_topics:
-            if topic in attempt.worker.own_topics:
-                raise FatalError(f"{topic} belongs to the workers, and connectors may not write to it")
+            await attempt.require_writable(topic)
             groups = (group for group in plan.topic_groups if group.covers(topic))
             if plan.topic_groups and (group := await attempt.converting.call(next, groups, None)):
                 async with attempt.cluster(plan.admin, "adminclient") as cluster:

@@ -9,11 +9,13 @@ from typing import Final
 
 import trio
 
+from barnabas.client.background import Background
 from barnabas.connect.api import FatalError
 from barnabas.connect.runtime.attempt import Attempt, Control
 from barnabas.connect.runtime.attempt import Listener as Listener
 from barnabas.connect.runtime.attempt import State as State
 from barnabas.connect.runtime.common_settings import SinkSettings, SourceSettings
+from barnabas.connect.runtime.needs import needs_of
 from barnabas.connect.runtime.pipeline import Pipeline
 from barnabas.connect.runtime.secrets import Secrets
 from barnabas.connect.runtime.services import Services
@@ -21,6 +23,7 @@ from barnabas.connect.runtime.sink_loop import run_sink
 from barnabas.connect.runtime.source_loop import run_source
 from barnabas.connect.runtime.statistics import Statistics
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.owners import OwnerRights
 
 _log: Final = get_logger("barnabas.connect")
 
@@ -127,14 +130,29 @@ class Task:
             secrets=self._secrets,
             statistics=self.statistics,
             show=self._show,
+            rights=OwnerRights(services.owners, plan.owner),
+            cluster_id=services.cluster_id,
         )
         try:
-            if isinstance(plan.common, SourceSettings):
-                await run_source(attempt, plan.common, services.offsets_of(plan), services.copy_of(plan))
-            elif isinstance(plan.common, SinkSettings):
-                await run_sink(attempt, plan.common)
+            await (self._run_loop(attempt) if plan.owner is None else self._run_for_owner(attempt))
         finally:
             await self._stop_plugin(attempt)
+
+    async def _run_for_owner(self, attempt: Attempt) -> None:
+        needs = needs_of(attempt.plan, attempt.worker)
+        await attempt.rights.require(needs.permissions)
+        for topic in needs.written:
+            await attempt.require_writable(topic)
+        async with Background() as nursery:
+            nursery.start_soon(attempt.rights.watch)
+            await self._run_loop(attempt)
+
+    async def _run_loop(self, attempt: Attempt) -> None:
+        services, plan = self._services, attempt.plan
+        if isinstance(plan.common, SourceSettings):
+            await run_source(attempt, plan.common, services.offsets_of(plan), services.copy_of(plan))
+        elif isinstance(plan.common, SinkSettings):
+            await run_sink(attempt, plan.common)
 
     async def _stop_plugin(self, attempt: Attempt) -> None:
         if attempt.context is None:

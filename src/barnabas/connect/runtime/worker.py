@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import random
-from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterator, Mapping
 from contextlib import ExitStack, asynccontextmanager
 from inspect import iscoroutinefunction
 from typing import Any, Final, Literal, Self
@@ -21,10 +21,11 @@ from barnabas.client.security import SecuritySettings
 from barnabas.connect.api import ConnectError, Connector, Definition, Offsets, Place, SettingError
 from barnabas.connect.clients.settings import ClientSettings
 from barnabas.connect.runtime.common_settings import SinkSettings, SourceSettings
+from barnabas.connect.runtime.needs import Needs, needs_of
 from barnabas.connect.runtime.offsets import requests
 from barnabas.connect.runtime.offsets.file import FileStore
 from barnabas.connect.runtime.offsets.topic import TopicStore
-from barnabas.connect.runtime.plan import SHARE, Plan, Reading, common_settings_of
+from barnabas.connect.runtime.plan import SHARE, Plan, Reading, common_settings_of, with_owner
 from barnabas.connect.runtime.plugins import CONNECTORS, PluginError, Plugins
 from barnabas.connect.runtime.secrets import Secrets
 from barnabas.connect.runtime.services import Services
@@ -66,6 +67,7 @@ class Worker:
         self.settings: Final = settings
         self.plugins: Final = plugins or Plugins()
         self._services: Final = Services(settings, self.plugins, network, rng, security, threads=threads)
+        self.owners: Final = self._services.owners
         self._running: Final[set[Task]] = set()
         self._stack: Final = ExitStack()
         self._has_threads: Final = threads
@@ -90,6 +92,9 @@ class Worker:
     def cluster(self, client_id: str) -> Cluster:
         """Connections with the worker's own login, not yet open."""
         return self._services.cluster(self.settings, client_id)
+
+    def note_cluster_id(self, cluster_id: str | None) -> None:
+        self._services.cluster_id = cluster_id
 
     async def create_offsets_topic(self) -> None:
         """Otherwise the first source creates it. Raises FatalError if it is not compacted, and ClientError."""
@@ -136,8 +141,15 @@ class Worker:
         """An error's text, without the configuration's secrets and provided values."""
         return self._known_secrets(config).scrubbed(text)
 
-    async def validate(self, config: Config) -> Validation:
+    async def needs(self, config: Config) -> Needs | None:
+        """None if the configuration is not valid."""
         reading: Reading = await self._in_thread(self._services.read, config)
+        return None if reading.plan is None else needs_of(reading.plan, self.settings)
+
+    async def validate(self, config: Config, authorise: Callable[[Needs], Awaitable[None]] | None = None) -> Validation:
+        reading: Reading = await self._in_thread(self._services.read, config)
+        if authorise is not None and reading.plan is not None:
+            await authorise(needs_of(reading.plan, self.settings))
         problems = list(reading.problems)
         if SHARE in config:
             problems.append(SettingError(SHARE, "only the worker sets it"))
@@ -249,6 +261,7 @@ class Worker:
     # Calls of plugins
 
     async def _secrets(self, config: Config) -> Secrets:
+        config = with_owner(config, None)
         if not self._has_threads:
             return Secrets(config, self.plugins)
         secrets: Secrets = await self._in_thread(Secrets, config, self.plugins)

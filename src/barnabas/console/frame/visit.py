@@ -22,6 +22,7 @@ from barnabas.console.frame.plans import Plan, command_text
 from barnabas.console.frame.problems import EXPECTED, Problem, explain
 from barnabas.console.frame.state import Console, Message, Session
 from barnabas.console.settings import ClusterSettings
+from barnabas.service.own_topics import is_service_topic
 from barnabas.service.web.events import EventStream, SendEvent
 from barnabas.service.web.sessions import is_token, new_token
 
@@ -87,12 +88,18 @@ class Visit:
 
     def shows_records(self, topic: str) -> bool:
         """Whether the console may show the keys, values and headers of this topic."""
-        return not any(fnmatchcase(topic, pattern) for pattern in self.console.settings.hidden_records)
+        hidden = self.console.settings.hidden_records
+        return not is_service_topic(topic) and not any(fnmatchcase(topic, pattern) for pattern in hidden)
 
     def check_records(self, topic: str) -> None:
         """Raises Problem unless `shows_records`."""
         if not self.shows_records(topic):
-            advice = "Its operator has hidden them with --hide-records. `barnabas consume` reads them, if you may."
+            why = (
+                "They belong to a service"
+                if is_service_topic(topic)
+                else "Its operator has hidden them with --hide-records"
+            )
+            advice = f"{why}. `barnabas consume` reads them, if you may."
             raise Problem(f"This console does not show the records of {topic}.", 403, advice)
 
     def command(self, *words: str, stdin: str | None = None) -> str:

@@ -17,6 +17,7 @@ from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.protocol.records import loops
 from barnabas.protocol.records.batch import CorruptRecords, DecompressionLimitExceeded, RecordBatch, iter_batches
 from barnabas.protocol.types import decode_varint
+from barnabas.service.own_topics import is_connector_config
 
 _SLICE_BYTES: Final = 4 * 1024 * 1024
 _OBJECT_BYTES: Final = 150
@@ -94,6 +95,9 @@ def read_slice(answer: FetchResponse.PartitionData, span: range, max_batch_bytes
 
 def masked(entry: Entry, shows: Callable[[str], bool]) -> Entry:
     """A dead letter is a copy of a record, so it is hidden if its source topic is."""
+    if is_connector_config(entry.key, entry.value):
+        problem = "This record is hidden, because a connector's settings may have passwords."
+        return msgspec.structs.replace(entry, key=None, value=None, problem=problem, is_hidden=True)
     if not entry.headers or all(map(shows, sources_of(entry.headers))):
         return entry
     problem = "This dead letter is hidden, because the records of its source topic are."

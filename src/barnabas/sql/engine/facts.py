@@ -12,8 +12,10 @@ from barnabas.client.positions import Place
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.protocol.acls import AclOperation
 from barnabas.protocol.errors import ErrorCode
+from barnabas.service.own_topics import is_service_topic
 from barnabas.sql.catalog import Catalog, Source
 from barnabas.sql.engine.context import Request
+from barnabas.sql.engine.refusals import forbidden
 from barnabas.sql.engine.settings import Properties
 from barnabas.sql.engine.users import Link
 from barnabas.sql.errors import SqlError
@@ -92,6 +94,12 @@ async def describe(link: Link, names: Collection[str], *, with_retention: bool) 
     return {name: Topic(count, replicas, retentions.get(name)) for name, (count, replicas) in existing.items()}
 
 
+def check_open(topics: Iterable[str]) -> None:
+    """Raises Refused for a topic of a service, whoever asks."""
+    if closed := sorted(filter(is_service_topic, topics)):
+        raise forbidden(f"The topic {closed[0]} belongs to a service, and no statement may use it.")
+
+
 async def places_of(link: Link, topic: str) -> list[Place]:
     """Raises SqlError if the topic does not exist."""
     await link.cluster.refresh([topic])
@@ -114,6 +122,7 @@ async def _undeclared(link: Link, name: str) -> dict[str, Topic]:
 
 
 async def _sample(link: Link, topic: str) -> Sample:
+    check_open([topic])
     guess = await infer_with_schemas(link.registry, topic, *await _some_records(link, topic))
     return Sample(topic, guess.key_format, guess.key_columns, guess.value_format, guess.value_columns)
 

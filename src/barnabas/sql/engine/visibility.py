@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from barnabas.protocol.acls import AclOperation
-from barnabas.sql.catalog import Catalog, Change
-from barnabas.sql.engine.commands.state import topics_of
+from barnabas.service.access.brokers import granted_to
+from barnabas.sql.catalog import Catalog, Change, QueryPlan
+from barnabas.sql.engine.commands.state import needs_of
 from barnabas.sql.engine.context import Request
 from barnabas.sql.engine.facts import find_facts
 from barnabas.sql.engine.refusals import forbidden
@@ -14,16 +17,24 @@ from barnabas.sql.language import statements as tree
 from barnabas.sql.planning import Facts, NewRow, PullQuery, PushQuery, needs, plan
 
 
+async def visible_plans(link: Link, plans: Iterable[QueryPlan]) -> dict[str, QueryPlan]:
+    """Those that the user could have started, by their ids."""
+    found = {each.id: each for each in plans}
+    if link.user is None:
+        return found
+    granted = await granted_to(link.cluster, {need for each in found.values() for need in needs_of(each)})
+    return {id: each for id, each in found.items() if needs_of(each) <= granted}
+
+
 async def visible_part(link: Link, catalog: Catalog) -> Catalog:
     if link.user is None:
         return catalog
     topics = [source.topic for source in catalog.sources.values()]
-    topics += [topic for query in catalog.queries.values() for topic in topics_of(query)]
     allowed = await link.allowed(AclOperation.DESCRIBE, topics)
     return Catalog(
         {name: source for name, source in catalog.sources.items() if source.topic in allowed},
         catalog.types,
-        {id: query for id, query in catalog.queries.items() if allowed.issuperset(topics_of(query))},
+        await visible_plans(link, catalog.queries.values()),
     )
 
 

@@ -28,6 +28,7 @@ class FileSource(Source[FileSourceSettings]):
     """Its offset is Kafka's `{"position": N}`. A private partition has the checksum that tells rotated files apart."""
 
     exactly_once = True
+    topic_setting = "topic"
     _tail: Tail | StandardInput | None = None
 
     def start(self, offsets: Offsets) -> None:

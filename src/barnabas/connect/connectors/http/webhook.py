@@ -87,6 +87,7 @@ class _Waiting(msgspec.Struct):
 
 class Webhook(Source[WebhookSettings]):
     returns_bad_records = True
+    topic_setting = "topic"
     poll_interval = 1.0
     _serving: trio.CancelScope | None = None
 

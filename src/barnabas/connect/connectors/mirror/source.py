@@ -43,6 +43,7 @@ class MirrorSource(MirrorConnector[MirrorSourceSettings]):
         self._is_unsure = False
         """Whether the last publication of syncs has failed."""
         self._syncs: Producer | None = None
+        self._closed: Final[set[str]] = set()
         self._wanted: set[Place] = set()
         self._found_ids: dict[str, str] = {}
         """The ids of the target's topics at the last refresh."""
@@ -64,7 +65,7 @@ class MirrorSource(MirrorConnector[MirrorSourceSettings]):
         settings, self._stored = self.settings, offsets
         admins = {"source": await self.admin("source"), "target": await self.admin("target")}
         self._source, self._target = admins["source"], admins["target"]
-        self._topics = Topics(settings, admins["source"], admins["target"], self.warn)
+        self._topics = Topics(settings, admins["source"], admins["target"], self.warn, self._is_closed)
         await self._topics.refuse_copying_in_place()
         if settings.emit_offset_syncs_enabled:
             side = settings.offset_syncs_location
@@ -107,6 +108,14 @@ class MirrorSource(MirrorConnector[MirrorSourceSettings]):
     async def stop(self) -> None:
         with trio.move_on_after(_SYNC_SECONDS):
             await self.attempt("publish offset syncs", self._publish)
+
+    def _is_closed(self, topic: str) -> bool:
+        why_closed, source = self.context.why_closed, self._source.cluster.view.cluster_id
+        why = why_closed(topic, source) or why_closed(self._policy.remote(topic), None)
+        if why and topic not in self._closed:
+            self._closed.add(topic)
+            log.warning("a topic is not copied", connector=self.context.connector, reason=why)
+        return why is not None
 
     async def _refresh(self) -> None:
         await self._topics.refresh()

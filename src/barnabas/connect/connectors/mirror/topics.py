@@ -24,9 +24,15 @@ class Topics:
     """Its methods are harmless if several tasks call them at once. They raise ClientError if a whole request fails."""
 
     def __init__(
-        self, settings: MirrorSourceSettings, source: Admin, target: Admin, warn: Callable[[str, object], None]
+        self,
+        settings: MirrorSourceSettings,
+        source: Admin,
+        target: Admin,
+        warn: Callable[[str, object], None],
+        is_closed: Callable[[str], bool],
     ) -> None:
         self._settings, self._source, self._target, self._warn = settings, source, target, warn
+        self._is_closed: Final = is_closed
         self._policy: Final = settings.policy
         self._chosen: Final = settings.chosen_topics()
         self._chosen_configs: Final = settings.chosen_configs()
@@ -40,7 +46,7 @@ class Topics:
         wanted = topic in self._chosen or (
             self._settings.heartbeats_replication_enabled and policy.is_heartbeats(topic)
         )
-        return wanted and not policy.is_internal(topic) and not policy.is_cycle(topic)
+        return wanted and not policy.is_internal(topic) and not policy.is_cycle(topic) and not self._is_closed(topic)
 
     async def refuse_copying_in_place(self) -> None:
         if self._policy.keeps_names:

@@ -10,6 +10,7 @@ from typing import Final
 
 import msgspec
 
+from barnabas.service.access.owners import Owner
 from barnabas.sql.catalog import PLAN_VERSION, Change
 from barnabas.sql.errors import SqlError
 
@@ -29,6 +30,7 @@ class Launch(msgspec.Struct, frozen=True, omit_defaults=True):
     starts: tuple[tuple[str, int, int], ...] = ()
     topic_configs: dict[str, str] = {}
     """For the topics that are created for it."""
+    owner: Owner | None = None
 
 
 class Command(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

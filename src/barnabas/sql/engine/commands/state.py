@@ -11,6 +11,8 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from barnabas.protocol.acls import AclOperation
+from barnabas.service.access.permissions import Permission, on_topic
 from barnabas.sql.catalog import Catalog, QueryPlan
 from barnabas.sql.engine.commands.records import COMMAND_PREFIX, SECRET_KEY, Command, Launch, decode
 
@@ -93,6 +95,12 @@ class State:
         topics = {topic for plan in (*plans, change.query) if plan is not None for topic in topics_of(plan)}
         sources = (change.source, self.catalog.sources.get(change.dropped_source or ""))
         return tuple(sorted(topics | {source.topic for source in sources if source is not None}))
+
+
+def needs_of(plan: QueryPlan) -> set[Permission]:
+    """To start, see or stop it."""
+    reads = {on_topic(AclOperation.READ, source.topic) for source in plan.sources}
+    return reads if plan.target is None else reads | {on_topic(AclOperation.WRITE, plan.target.topic)}
 
 
 def topics_of(plan: QueryPlan) -> list[str]:

@@ -9,12 +9,16 @@ from typing import Final, NamedTuple
 
 import trio
 
+from barnabas.client.background import Background
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import Place
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.owners import OwnerRights, Owners
+from barnabas.service.access.permissions import AccessError
 from barnabas.service.changes import Changes
+from barnabas.service.own_topics import is_service_topic
 from barnabas.sql.engine.commands.log import CommandLog
-from barnabas.sql.engine.commands.state import Persistent
+from barnabas.sql.engine.commands.state import Persistent, needs_of, topics_of
 from barnabas.sql.engine.persistent.applications import application_of
 from barnabas.sql.engine.persistent.cleanup import clean_up, with_leftovers
 from barnabas.sql.engine.processing_log import ProcessingLog
@@ -84,6 +88,7 @@ class Supervisor:
         self._commands: Final = commands
         self._processing_log: Final = processing_log
         self._state_dir: Final = state_dir
+        self.owners: Final = Owners(own.admin.describe_acls)
         self.address: str | None = None
         """Where this server answers the pull queries of the others."""
         self.runs: Final[dict[str, Run]] = {}
@@ -141,13 +146,18 @@ class Supervisor:
     async def _run_until_failure(self, run: Run) -> None:
         query_id, name = run.query.plan.id, self._environment.host
         try:
+            if closed := next(filter(is_service_topic, topics_of(run.query.plan)), None):
+                raise SqlError(f"The topic {closed} belongs to a service. Terminate this query.")
+            rights = OwnerRights(self.owners, run.query.launch.owner)
+            await rights.require(needs_of(run.query.plan))
             instance = run.instance = await self._new_instance(run)
             run.follow(run.query)
-            async with instance.in_trio() as ended:
+            async with instance.in_trio() as ended, Background() as nursery:
+                nursery.start_soon(rights.watch)
                 run.is_failing, name = False, instance.name
                 await ended.wait()
         except Exception as error:  # noqa: BLE001 - logged and shown: one query must not end the others
-            expected = isinstance(error, ClientError | StreamsError | SqlError)
+            expected = isinstance(error, ClientError | StreamsError | SqlError | AccessError)
             (log.error if expected else log.exception)("a query has failed", query=query_id, reason=str(error))
             self._processing_log.report_failure(query_id, name, error)
             run.failures.append(Failure(self._environment.clock(), _explained(error)))

@@ -23,14 +23,17 @@ from barnabas.client.config_kinds import TOPIC
 from barnabas.client.errors import BrokerError, ClientError, SchemaRegistryError
 from barnabas.protocol.acls import AclOperation
 from barnabas.protocol.errors import ErrorCode
+from barnabas.service.access.brokers import granted_to
+from barnabas.service.access.owners import ADMINISTER, Owner
 from barnabas.sql.catalog import Catalog, Change, QueryPlan, Source
 from barnabas.sql.engine.commands.records import VERSION, Command, Launch
+from barnabas.sql.engine.commands.state import needs_of
 from barnabas.sql.engine.context import Request
-from barnabas.sql.engine.facts import check_registry, places_of, registry_of
+from barnabas.sql.engine.facts import check_open, check_registry, places_of, registry_of
 from barnabas.sql.engine.persistent.applications import application_name, application_of
-from barnabas.sql.engine.refusals import Refused, too_many
+from barnabas.sql.engine.refusals import Refused, forbidden, too_many
 from barnabas.sql.engine.results import Entity, entity, warning
-from barnabas.sql.engine.visibility import plan_for, visible_part
+from barnabas.sql.engine.visibility import plan_for, visible_part, visible_plans
 from barnabas.sql.errors import SqlError, did_you_mean
 from barnabas.sql.formats.schemas import register, subject_of
 from barnabas.sql.language import statements as tree
@@ -102,6 +105,7 @@ def check_writable(request: Request, topic: str) -> None:
     """Raises SqlError for an internal topic."""
     if request.properties["ksql.readonly.topics"].fullmatch(topic) or topic.startswith(request.context.commands.prefix):
         raise SqlError(f"The topic {topic} is read-only (ksql.readonly.topics).")
+    check_open([topic])
 
 
 def topology_of(request: Request, query: QueryPlan, application: str = "query") -> Topology:
@@ -128,6 +132,7 @@ async def _decide(
     launch = None
     if planned.query is not None:
         launch = await _launch(request, planned, catalog, running, number)
+        launch = replace(launch, owner=await _owner(request, planned.query))
     await _prepare_topic(request, planned, launch.topic_configs if launch else {})
     return _command(request, id, number, planned, launch=launch)
 
@@ -177,6 +182,7 @@ async def _authorise(request: Request, change: Change, catalog: Catalog) -> None
     deletes = [change.delete_topic] if change.delete_topic else []
     for topic in (*writes, *deletes, *([change.create_topic.name] if change.create_topic else [])):
         check_writable(request, topic)
+    check_open(reads)
     await link.require(AclOperation.READ, reads)
     await link.require(AclOperation.WRITE, writes)
     await link.require(AclOperation.DELETE, deletes)
@@ -186,13 +192,20 @@ async def _authorise(request: Request, change: Change, catalog: Catalog) -> None
         await _require_ownership(request, before)
 
 
+async def _owner(request: Request, query: QueryPlan) -> Owner | None:
+    link, needs = request.link, needs_of(query)
+    if link.user is None or ADMINISTER in (granted := await granted_to(link.cluster, {ADMINISTER, *needs})):
+        return None
+    return await request.context.supervisor.owners.owner(link.user.name, granted)
+
+
 async def _require_control(request: Request, queries: Sequence[QueryPlan]) -> None:
     """A user may stop or replace the queries that the user could have started."""
+    if {query.id for query in queries} - (await visible_plans(request.link, queries)).keys():
+        raise forbidden("The statement affects a query whose topics you may not read and write.")
     for query in queries:
         if query.target is None:
             await _require_ownership(request, query.sources[0])
-    await request.link.require(AclOperation.READ, [source.topic for query in queries for source in query.sources])
-    await request.link.require(AclOperation.WRITE, [query.target.topic for query in queries if query.target])
 
 
 async def _require_ownership(request: Request, source: Source) -> None:

@@ -9,15 +9,14 @@ from typing import Any
 import trio
 
 from barnabas.client.errors import ClientError
-from barnabas.protocol.acls import AclOperation
 from barnabas.sql.catalog import Change, QueryPlan
-from barnabas.sql.engine.commands.state import Persistent, topics_of
+from barnabas.sql.engine.commands.state import Persistent
 from barnabas.sql.engine.context import Context, Request
 from barnabas.sql.engine.open_queries import Listed
 from barnabas.sql.engine.results import Entity, entity
 from barnabas.sql.engine.statements.changes import topology_of
 from barnabas.sql.engine.statements.columns import column_json
-from barnabas.sql.engine.visibility import plan_for
+from barnabas.sql.engine.visibility import plan_for, visible_plans
 from barnabas.sql.errors import SqlError, did_you_mean
 from barnabas.sql.language import statements as tree
 from barnabas.sql.planning import PullQuery, PushQuery, explain
@@ -31,8 +30,8 @@ Json = dict[str, Any]
 
 async def visible_queries(request: Request) -> list[Persistent]:
     queries = list(request.context.commands.state.queries.values())
-    allowed = await request.link.allowed(AclOperation.DESCRIBE, (t for each in queries for t in topics_of(each.plan)))
-    return [query for query in queries if allowed.issuperset(topics_of(query.plan))]
+    visible = await visible_plans(request.link, (query.plan for query in queries))
+    return [query for query in queries if query.plan.id in visible]
 
 
 async def show_queries(request: Request, *, extended: bool) -> Entity:
@@ -103,8 +102,6 @@ async def _running(request: Request, query: Persistent) -> Json:
     others, run = await _other_instances(context, query), context.supervisor.runs.get(query.launch.application)
     states = _states(context, query, others)
     failures = [*(run.failures if run else ()), *((each.reported_at, each.error) for each in others if each.error)]
-    if failures and not await _may_read(request, query.plan):
-        failures = [(at, "Only a reader of the query's sources may see the cause.") for at, _ in failures]
     return _persistent(request, query.plan, query.launch.application) | {
         "overriddenProperties": query.launch.properties,
         "consumerGroupId": query.launch.application,
@@ -112,12 +109,6 @@ async def _running(request: Request, query: Persistent) -> Json:
         "state": _overall(list(states.values())),
         "queryErrors": [{"timestamp": int(at * 1000), "errorMessage": why, "type": "UNKNOWN"} for at, why in failures],
     }
-
-
-async def _may_read(request: Request, query: QueryPlan) -> bool:
-    """The cause of a failure may quote a record."""
-    topics = {source.topic for source in query.sources}
-    return await request.link.allowed(AclOperation.READ, topics) == topics
 
 
 def _persistent(request: Request, query: QueryPlan, application: str = "query") -> Json:

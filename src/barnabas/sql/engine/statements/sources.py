@@ -66,6 +66,8 @@ async def describe_sources(request: Request, sources: Sequence[Source], *, exten
     ]
     listed = list(zip(queries, await summaries(request.context, queries), strict=True))
     topics = await describe(request.link, {source.topic for source in sources if extended}, with_retention=False)
+    seen = {query.plan.id for query in queries}
+    of_others = {each.target.name for each in request.catalog.queries.values() if each.target and each.id not in seen}
     described = []
     for source in sources:
         readers = [pair for pair in listed if any(each.name == source.name for each in pair[0].plan.sources)]
@@ -79,6 +81,8 @@ async def describe_sources(request: Request, sources: Sequence[Source], *, exten
             "partitions": topic.partitions if topic else 0,
             "replication": (topic and topic.replicas) or 0,
         }
+        if source.is_derived and source.name in of_others:
+            description["statement"] = ""  # it is the text of the query
         if extended:
             description |= _statistics(request, source.topic, [query for query, _ in (*readers, *writers)])
             description["queryOffsetSummaries"] = [await _offsets(request, query) for query, _ in writers]

@@ -12,7 +12,7 @@ from barnabas.client.consumer import Consumer
 from barnabas.client.errors import ClientError
 from barnabas.protocol.acls import AclOperation
 from barnabas.sql.engine.context import Request
-from barnabas.sql.engine.facts import describe, places_of
+from barnabas.sql.engine.facts import check_open, describe, places_of
 from barnabas.sql.engine.results import LIMIT_REACHED, Row, Rows
 from barnabas.sql.engine.transient.troubles import TopicWatch, outlast
 from barnabas.sql.errors import SqlError, did_you_mean
@@ -28,6 +28,7 @@ _YEAR_10000: Final = 253_402_300_800_000
 async def open_print(request: Request, statement: Print, id: str) -> AsyncIterator[Rows]:
     link, topic = request.link, statement.topic
     await link.require(AclOperation.READ, [topic])
+    check_open([topic])
     if statement.interval is not None and statement.interval < 1:
         raise SqlError("INTERVAL must be at least 1.", statement.position)
     if not await describe(link, [topic], with_retention=False):

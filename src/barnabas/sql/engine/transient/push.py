@@ -16,7 +16,7 @@ from barnabas.client.consumer import Consumer
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord, Place
 from barnabas.sql.engine.context import Request
-from barnabas.sql.engine.facts import check_registry, places_of
+from barnabas.sql.engine.facts import check_open, check_registry, places_of
 from barnabas.sql.engine.results import Row, Rows
 from barnabas.sql.engine.statements.changes import begins_at_end
 from barnabas.sql.engine.transient.pipeline import News, Pipeline, Turn
@@ -89,6 +89,7 @@ class _Push:
 
     async def start(self) -> None:
         request, query, consumer = self._request, self._query, self._consumer
+        check_open(source.topic for source in query.plan.sources)
         places = {source.topic: await places_of(request.link, source.topic) for source in query.plan.sources}
         counts = {name: len(each) for name, each in places.items()}
         self._watch = TopicWatch(request.link, counts)
