@@ -28,7 +28,7 @@ _IN_TEXT: Final = tuple(
     re.compile(pattern, re.IGNORECASE)
     for pattern in (
         r"://[^\s/:]*+:((?:(?!://)\S)+)@",
-        r"\b(?:https?|wss?|nats)://([^\s/:?#]+)(?::|:x-oauth-basic)?@",
+        r"\b(?:https?|wss?|nats)://([^\s/:?#]+)(?::|:x-oauth-basic)?@(?![^\s/@,]*+@)",
         r"jdbc:oracle:\w+:[^\s/@:]++/((?:(?!jdbc:)\S)+)@",
         r"://(?:hooks\.slack\.com/\w+/|discord(?:app)?\.com/api/webhooks/|[\w-]+\.webhook\.office\.com/)([^\s,]+)",
         r"://api\.telegram\.org/bot([^\s/]+)",
@@ -41,6 +41,8 @@ _IN_TEXT: Final = tuple(
     )
 )
 """The last group that has matched is the secret."""
+_OF_FIELDS: Final = re.compile(r"transforms\..+\.(?:renames|spec)")
+"""Their values, such as `token:string`, look like headers."""
 _REFERENCE: Final = re.compile(r"\$\{[\w.-]+:[^{}]*\}")
 _BLANK: Final = "\0"
 _ONLY_REFERENCES: Final = re.compile(rf"(?:(?:Bearer|Basic|Token|ApiKey) )?{_BLANK}[{_BLANK}:]*", re.IGNORECASE)
@@ -83,7 +85,7 @@ class Masker:
     def _spans(self, name: str, value: str) -> list[tuple[int, int]]:
         if self.is_secret(name):
             return [] if _is_public(_blanked(value)) else [(0, len(value))]
-        return sorted(_spans_in(value))
+        return [] if _OF_FIELDS.fullmatch(name) else sorted(_spans_in(value))
 
 
 def is_secret_name(name: str) -> bool:

@@ -66,8 +66,8 @@ class Rights:
         return with_owner(config, owner), validation
 
     async def _owner(self, name: str, needs: Needs) -> Owner:
-        creations = await self._caller.granted(each for topic in needs.written for each in to_create(topic))
-        owner = await self._worker.owners.owner(name, needs.permissions | creations)
+        wanted = needs.permissions.union(*map(to_create, needs.written))
+        owner = await self._worker.owners.owner(name, lambda: self._caller.granted(wanted))
         if not (needs.is_complete or self._worker.owners.sees_acls):
             why = "This connector chooses topics as it runs. To check them, the worker needs DESCRIBE on the cluster."
             raise AccessError(403, why)

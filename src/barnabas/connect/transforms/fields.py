@@ -12,6 +12,7 @@ from barnabas.connect.data import DataError, Record, Schema, SinkRecord
 from barnabas.connect.data.logical import EPOCH, timestamp_from_millis
 from barnabas.connect.data.text import parse_number
 from barnabas.connect.transforms.reshape import DefaultsSettings, Reshape, fields_of, schemas_of, with_fields
+from barnabas.runtime.logging import get_logger
 
 
 class InsertFieldSettings(DefaultsSettings):
@@ -105,6 +106,7 @@ class MaskFieldSettings(DefaultsSettings):
     replacement: str | None = setting("The value for masked texts and numbers. By default empty or 0.", default=None)
 
 
+_log: Final = get_logger("barnabas.connect")
 _BLANKS: Final[dict[type, object]] = {datetime: EPOCH, date: EPOCH.date(), time: EPOCH.time()}
 
 
@@ -112,9 +114,14 @@ class MaskField(Reshape[MaskFieldSettings]):
     """Replaces the values of fields with an empty text, 0 or false, or with a value of your own."""
 
     skips_null = False
+    _has_looked = False
 
     def new_value(self, value: Any, schema: Schema | None, record: Record) -> Any:
         fields = fields_of(value, schema, with_defaults=self.settings.replace_null_with_default)
+        if not self._has_looked:
+            self._has_looked = True
+            if idle := sorted(set(self.settings.fields).difference(fields if schema is None else schemas_of(schema))):
+                _log.warning("MaskField finds no such fields at the top of its first record", fields=idle)
         for name in self.settings.fields:
             if schema is None:
                 fields[name] = self._masked(name, fields.get(name))

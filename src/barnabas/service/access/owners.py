@@ -19,6 +19,7 @@ from barnabas.metadata.authorizer import Authorizer, Decision
 from barnabas.protocol.acls import ANYTHING, Acl, AclOperation, AclPermission
 from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.brokers import TRUST_SECONDS
 from barnabas.service.access.permissions import AccessError, Permission, on_cluster
 
 log = get_logger("barnabas.access")
@@ -69,10 +70,17 @@ class Owners:
         self._read_at = -inf
         self._turn: Final = trio.Lock()
 
-    async def owner(self, name: str, granted: Iterable[Permission]) -> Owner:
-        """`granted` is what the brokers have just allowed this user."""
-        rules = await self._read(0)
-        return Owner(name, tuple(sorted(each for each in granted if not rules.allows(Owner(name), each))))
+    async def owner(self, name: str, granted: Callable[[], Awaitable[Iterable[Permission]]]) -> Owner:
+        """`granted` asks the brokers what they allow this user."""
+
+        async def unexplained() -> set[Permission]:
+            found, rules = await granted(), await self._read(0)
+            return {each for each in found if not rules.allows(Owner(name), each)}
+
+        if (pinned := await unexplained()) and self.sees_acls:
+            await trio.sleep(TRUST_SECONDS)  # a cached answer must not pin a right that was just removed
+            pinned &= await unexplained()
+        return Owner(name, tuple(sorted(pinned)))
 
     async def missing(self, owner: Owner, wanted: Collection[Permission]) -> set[Permission]:
         """Only new ACLs can refuse, so a new right works at once."""

@@ -14,6 +14,7 @@ from tests.support.sql.engines import ORDERS, TOTALS, Sql, engine_on, take, unti
 
 SERVICE = "_barnabas-sql-default_"
 OWN_ACLS = [
+    Acl("cluster", "kafka-cluster", "User:sql", "describe"),
     *(Acl("topic", SERVICE, "User:sql", it, pattern="prefixed") for it in ("create", "read", "write", "delete")),
     Acl("topic", SERVICE, "User:sql", "describe_configs", pattern="prefixed"),
     *(Acl("group", SERVICE, "User:sql", it, pattern="prefixed") for it in ("read", "delete")),
@@ -111,6 +112,10 @@ async def test_a_user_gets_no_more_than_the_acls_allow(kafka, tmp_path):
             FORBIDDEN_QUERIES, 403
         )
         assert await refusal(anna.engine.terminate_cluster(anna.session)) == 403
+        for text in (FORBIDDEN_QUERIES[-1], f"PRINT '{SERVICE}_command_topic';"):
+            assert await refusal(boss.rows(text)) == 403
+        assert await refusal(boss.run(FORBIDDEN[0].replace("orders", f"{SERVICE}_command_topic"))) == 403
+        assert (await anna.run("DESCRIBE totals;"))["sourceDescription"]["statement"] == ""
         assert await anna.topics() == {"open", "TOTALS"}
         assert [each["name"] for each in (await anna.run("SHOW STREAMS;"))["streams"]] == ["OPEN"]
         assert (await anna.run("SHOW QUERIES;"))["queries"] == []
@@ -132,6 +137,11 @@ async def test_a_user_gets_no_more_than_the_acls_allow(kafka, tmp_path):
         assert await refusal(anna.run("DROP TABLE mine DELETE TOPIC;")) == 403
         await admin.delete_acls(AclFilter(principal="User:anna", operation="read"))
         await until(lambda: refusal(anna.rows(by_key)), 403)
+
+        async def has_stopped():
+            return "anna lacks the permission READ on the topic open" in str(await boss.run("SHOW QUERIES EXTENDED;"))
+
+        await until(has_stopped)
         await boss.run("TERMINATE ALL;")
         await until(boss.topics, {"orders", "open", "TOTALS", "mine", f"{SERVICE}_command_topic"})
 

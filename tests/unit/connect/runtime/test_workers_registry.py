@@ -3,7 +3,11 @@
 import pytest
 
 from barnabas.connect import SettingError
+from barnabas.connect.runtime.allowed_paths import EVERYWHERE
+from barnabas.connect.runtime.plan import Reading, with_owner
+from barnabas.connect.runtime.plugins import Plugins
 from barnabas.connect.runtime.settings import WorkerSettings
+from barnabas.service.access.owners import Owner
 
 URL = {"schema.registry.url": "https://127.0.0.1:1"}
 TRUST = {"schema.registry.ssl.truststore.location": "ca.pem"}
@@ -29,3 +33,13 @@ def test_what_a_converter_gets(converter, lent):
 def test_mistakes(given):
     with pytest.raises(SettingError, match=r"schema\.registry\."):
         WorkerSettings.parse(BROKERS | given)
+
+
+@pytest.mark.parametrize("prefix", ["", "value.converter."])
+@pytest.mark.parametrize(("owner", "login"), [(None, "worker:secret"), (Owner("anna"), None)])
+def test_a_connector_with_an_owner_does_not_get_the_login(prefix, owner, login):
+    registry = {prefix + name: value for name, value in (URL | LOGIN).items()}
+    worker = WorkerSettings.parse(BROKERS | registry | {"value.converter": "AvroConverter"})
+    config = {"name": "a", "connector.class": "HttpSink", "topics": "a", "http.api.url": "http://127.0.0.1:3"}
+    plan = Reading(with_owner(config, owner), worker, Plugins(), EVERYWHERE, trusted=False).plan
+    assert plan.converters["value"].settings.basic_auth_user_info == login

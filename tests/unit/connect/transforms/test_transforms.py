@@ -5,6 +5,7 @@ import sys
 from dataclasses import replace
 
 import pytest
+from structlog.testing import capture_logs
 
 from barnabas.connect import DataError, Header, SettingError, SourceRecord
 from barnabas.connect.data.checks import checker
@@ -155,3 +156,11 @@ def test_only_an_entry_point_with_fitting_arguments_is_accepted(installed):
     assert "shop_rules" not in sys.modules
     with pytest.raises(SettingError, match="city"):
         plugin("PythonFunction", {"function": "move"})
+
+
+def test_a_mask_that_finds_no_field_is_reported_once():
+    mask = plugin("MaskField$Value", {"fields": "pin,card.number"})
+    with capture_logs() as logged:
+        for _ in range(2):
+            mask.apply(SourceRecord("orders", {"pin": 1, "card": {"number": 2}}))
+    assert [each["fields"] for each in logged] == [["card.number"]]

@@ -99,6 +99,9 @@ class Catalog:
         """The tables under whose names the stream reports changes."""
         return [Listed(*row) for row in self._query(_PUBLISHED, publication)]
 
+    def column_names(self, table: Listed) -> list[str]:
+        return [name for name, *_ in self._query(_COLUMNS, table.oid)]
+
     def define(self, table: Listed) -> Definition:
         columns = tuple(
             Column(name, self._type(type_oid, modifier), is_required, default)

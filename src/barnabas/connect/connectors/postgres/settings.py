@@ -232,6 +232,10 @@ class PostgresSettings(Settings):
         found = _rule_for(self.column_mask_hash, _HASH, column)
         return found and (_hashlib_name(found[1]), found[2].encode())
 
+    def hiding_patterns(self) -> list[str]:
+        """Those of the columns to leave out, mask or cut."""
+        return [*self.column_exclude_list, *(each for _, _, patterns in self._masks() for each in _split(patterns))]
+
     def _filter(self, subject: str) -> tuple[list[str], list[str]]:
         attribute = subject.replace(".", "_")
         return getattr(self, f"{attribute}_include_list"), getattr(self, f"{attribute}_exclude_list")

@@ -194,9 +194,9 @@ async def _authorise(request: Request, change: Change, catalog: Catalog) -> None
 
 async def _owner(request: Request, query: QueryPlan) -> Owner | None:
     link, needs = request.link, needs_of(query)
-    if link.user is None or ADMINISTER in (granted := await granted_to(link.cluster, {ADMINISTER, *needs})):
+    if link.user is None or await granted_to(link.cluster, [ADMINISTER]):
         return None
-    return await request.context.supervisor.owners.owner(link.user.name, granted)
+    return await request.context.supervisor.owners.owner(link.user.name, lambda: granted_to(link.cluster, needs))
 
 
 async def _require_control(request: Request, queries: Sequence[QueryPlan]) -> None:
