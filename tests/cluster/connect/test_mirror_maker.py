@@ -14,6 +14,7 @@ from barnabas.connect.connectors.mirror.formats import Checkpoint
 from barnabas.testing import kafka
 from tests.support.cli.dev_harness import COMMAND, SECONDS
 from tests.support.connect.mirror_maker import QUICK, mirror_maker, write_file
+from tests.support.connect.workers import worker_in_thread
 from tests.support.waiting import eventually
 
 AUTHORIZER = {
@@ -64,6 +65,21 @@ def test_the_command_names_a_connectors_mistake_before_it_connects(tmp_path):
     ended = subprocess.run(command, capture_output=True, text=True, timeout=SECONDS)
     assert (ended.returncode, ended.stdout) == (2, "")
     assert "a->b: Invalid value many for configuration offset.lag.max" in ended.stderr
+
+
+def test_a_connector_copies_the_topics_of_services_only_from_another_cluster(sites):
+    a, b = sites
+    with worker_in_thread({"bootstrap.servers": b.bootstrap}) as worker:
+        for alias, site in ("a", a), ("own", b):
+            for topic in ("_schemas", "orders"):
+                send(site, topic, [b"one"])
+            config = {"connector.class": "MirrorSourceConnector", "source.cluster.alias": alias}
+            config |= {"source.cluster.bootstrap.servers": site.bootstrap, "topics": "_schemas,orders"}
+            worker.configure(alias, config | {"target.cluster.bootstrap.servers": b.bootstrap})
+        for topic in ("a._schemas", "own.orders"):
+            wait_for_values(b, topic, [b"one"])
+    with Admin(b.bootstrap) as admin:
+        assert "own._schemas" not in topics(admin)
 
 
 def test_two_active_sites_follow_each_other(sites, tmp_path):

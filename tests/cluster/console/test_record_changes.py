@@ -199,6 +199,19 @@ def test_dead_letters_are_grouped_by_cause_and_replayed_once(console, kafka, mon
     assert console.finish(console.post(f"{path}/count", all="1")).rows()[0][0] == "3"
 
 
+def test_the_records_of_services_are_neither_shown_nor_written(kafka):
+    own, renamed = (new_topic(kafka.bootstrap, name=name) for name in ("_barnabas-sql", "settings"))
+    letters = new_topic(kafka.bootstrap, name="letters")
+    write(kafka.bootstrap, renamed, [{"key": "connector-a", "value": '{"properties":{"password":"classified"}}'}])
+    write(kafka.bootstrap, letters, [dead_letter(renamed, "KeyError", "forged")])
+    with running_console(kafka.bootstrap) as url, Browser(url) as console:
+        console.get(f"/topics/{own}/records", 403)
+        console.preview("record-produce", 403, topic=own, value="forged")
+        console.preview("dead-letters-replay", 403, topic=letters, to=own)
+        page = console.get(f"/topics/{renamed}/records")
+        assert ("This record is hidden" in page.text, "classified" in page.html) == (True, False)
+
+
 def test_hidden_records_are_hidden_on_every_route(kafka):
     secret, letters, other = (new_topic(kafka.bootstrap, name=name) for name in ("secret", "letters", "other"))
     write(kafka.bootstrap, secret, [dead_letter(other, "KeyError", "classified")])

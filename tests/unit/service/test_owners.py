@@ -62,6 +62,7 @@ async def test_a_removed_right_is_noticed_in_time_and_a_new_one_at_once():
     await rights.require([FIRST])
     acls.clear()
     with trio.fail_after(10), pytest.raises(AccessError, match=r"anna lacks .* shop\.first"):
-        await rights.watch()
+        async with rights.watched([]):
+            await trio.sleep_forever()
     acls.append(reading())
     assert await rights.granted([FIRST]) == {FIRST}

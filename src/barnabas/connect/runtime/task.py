@@ -9,7 +9,6 @@ from typing import Final
 
 import trio
 
-from barnabas.client.background import Background
 from barnabas.connect.api import FatalError
 from barnabas.connect.runtime.attempt import Attempt, Control
 from barnabas.connect.runtime.attempt import Listener as Listener
@@ -133,26 +132,17 @@ class Task:
             rights=OwnerRights(services.owners, plan.owner),
             cluster_id=services.cluster_id,
         )
+        needs = needs_of(plan, services.settings)
         try:
-            await (self._run_loop(attempt) if plan.owner is None else self._run_for_owner(attempt))
+            async with attempt.rights.watched(needs.permissions):
+                for topic in needs.written:
+                    await attempt.require_writable(topic)
+                if isinstance(plan.common, SourceSettings):
+                    await run_source(attempt, plan.common, services.offsets_of(plan), services.copy_of(plan))
+                elif isinstance(plan.common, SinkSettings):
+                    await run_sink(attempt, plan.common)
         finally:
             await self._stop_plugin(attempt)
-
-    async def _run_for_owner(self, attempt: Attempt) -> None:
-        needs = needs_of(attempt.plan, attempt.worker)
-        await attempt.rights.require(needs.permissions)
-        for topic in needs.written:
-            await attempt.require_writable(topic)
-        async with Background() as nursery:
-            nursery.start_soon(attempt.rights.watch)
-            await self._run_loop(attempt)
-
-    async def _run_loop(self, attempt: Attempt) -> None:
-        services, plan = self._services, attempt.plan
-        if isinstance(plan.common, SourceSettings):
-            await run_source(attempt, plan.common, services.offsets_of(plan), services.copy_of(plan))
-        elif isinstance(plan.common, SinkSettings):
-            await run_sink(attempt, plan.common)
 
     async def _stop_plugin(self, attempt: Attempt) -> None:
         if attempt.context is None:

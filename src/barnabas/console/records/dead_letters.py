@@ -18,6 +18,7 @@ from barnabas.operations.dead_letters.replay import replay_dead_letters, replay_
 from barnabas.operations.dead_letters.survey import DeadLetterSurvey
 from barnabas.operations.errors import NoWayBack
 from barnabas.operations.wording import counted
+from barnabas.service.own_topics import is_service_topic
 
 PAGE_SECONDS: Final = 10.0
 _PREVIEW_SECONDS: Final = 60.0
@@ -75,6 +76,8 @@ async def _plan(visit: Visit, form: Form) -> Plan:
         each.source in (None, to) or visit.shows_records(each.source) for each in survey.causes
     ):
         raise Problem("Some of these records are hidden, so they can only go back to their own topic.", field="to")
+    if to is not None and is_service_topic(to):
+        raise Problem(f"{to} belongs to a service, so the console writes no records to it.", 403, field="to")
     previewed = survey
 
     async def work(job: Job) -> str:

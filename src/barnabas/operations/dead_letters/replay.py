@@ -18,6 +18,7 @@ from barnabas.client.producer.receipts import Receipt
 from barnabas.operations.dead_letters.progress import Choice, Replayed, progress_group
 from barnabas.operations.dead_letters.survey import DeadLetterSurvey, chosen, next_records, reader, replayed_so_far
 from barnabas.operations.errors import NoWayBack, OperationError
+from barnabas.service.own_topics import is_service_topic
 
 _CLOCKS_APART_MS: Final = 1000
 
@@ -45,7 +46,7 @@ def replay_targets(survey: DeadLetterSurvey, to: str | None = None) -> dict[str,
             raise NoWayBack(sum(other.count for other in survey.causes if other.source is None))
         if target == survey.topic:
             raise OperationError(f"dead letters cannot be replayed into their own topic, {target}")
-        if to is None and target.startswith(("__", "_schemas")):
+        if to is None and (target.startswith(("__", "_schemas")) or is_service_topic(target)):
             raise OperationError(f"dead letters say that they came from {target}, which is an internal topic")
         targets[target] += each.count
     return dict(sorted(targets.items()))

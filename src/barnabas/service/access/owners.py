@@ -5,7 +5,8 @@ No password is stored, so the brokers cannot be asked as that user. The service 
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable
+from contextlib import asynccontextmanager
 from dataclasses import replace
 from math import inf
 from typing import Final
@@ -13,6 +14,7 @@ from typing import Final
 import trio
 from msgspec import Struct
 
+from barnabas.client.background import Background
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.metadata.acls import AclsImage
 from barnabas.metadata.authorizer import Authorizer, Decision
@@ -135,11 +137,21 @@ class OwnerRights:
             raise AccessError(403, f"Its owner {self._owner.name} lacks the permission {min(missing)}.")
         self._required.update(needed)
 
-    async def watch(self) -> None:
-        """Raises AccessError once the owner has lost something that was required."""
-        while self._owner is not None:
+    @asynccontextmanager
+    async def watched(self, wanted: Iterable[Permission]) -> AsyncIterator[None]:
+        """Require them. The block ends with AccessError once the owner has lost anything that was required."""
+        if self._owner is None:
+            yield
+            return
+        await self.require(wanted)
+        async with Background() as nursery:
+            nursery.start_soon(self._watch, self._owner)
+            yield
+
+    async def _watch(self, owner: Owner) -> None:
+        while True:
             await trio.sleep(_SECONDS)
             try:
                 await self.require(self._required)
             except ClientError as error:
-                log.warning("an owner's rights will be checked later", owner=self._owner.name, reason=str(error))
+                log.warning("an owner's rights will be checked later", owner=owner.name, reason=str(error))

@@ -108,6 +108,14 @@ def test_a_column_that_cannot_be_written_as_asked_stops_the_task(postgres, setti
         watcher.drain()
 
 
+def test_patterns_that_hide_no_column_are_reported(postgres):
+    postgres.sql(ORDERS)
+    settings = {"column.mask.with.3.chars": "public.orders.item,orders.item", "column.exclude.list": "item"}
+    with capture_logs(every_thread=True) as logs, Watcher(postgres, settings) as watcher:
+        watcher.drain()
+    assert [each["patterns"] for each in logs if "hide nothing" in each["event"]] == [["item", "orders.item"]]
+
+
 def test_a_delete_whose_key_is_unknown_removes_no_other_row(postgres):
     postgres.sql(ORDERS)
     with Watcher(postgres, {"message.key.columns": "public.orders:item"}) as watcher:

@@ -5,7 +5,6 @@ import sys
 from dataclasses import replace
 
 import pytest
-from structlog.testing import capture_logs
 
 from barnabas.connect import DataError, Header, SettingError, SourceRecord
 from barnabas.connect.data.checks import checker
@@ -13,6 +12,7 @@ from barnabas.connect.runtime.builtin import TRANSFORMS
 from barnabas.connect.transforms import patterns
 from tests.support.connect.samples import plugin
 from tests.support.connect.transform_cases import ADA, CASES, DROPPED, REFUSED, delete, plain, record, tombstone
+from tests.support.logs import capture_logs
 
 
 @pytest.mark.parametrize("case", CASES, ids=str)

@@ -9,7 +9,6 @@ from typing import Final, NamedTuple
 
 import trio
 
-from barnabas.client.background import Background
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import Place
 from barnabas.runtime.logging import get_logger
@@ -149,11 +148,9 @@ class Supervisor:
             if closed := next(filter(is_service_topic, topics_of(run.query.plan)), None):
                 raise SqlError(f"The topic {closed} belongs to a service. Terminate this query.")
             rights = OwnerRights(self.owners, run.query.launch.owner)
-            await rights.require(needs_of(run.query.plan))
             instance = run.instance = await self._new_instance(run)
             run.follow(run.query)
-            async with instance.in_trio() as ended, Background() as nursery:
-                nursery.start_soon(rights.watch)
+            async with rights.watched(needs_of(run.query.plan)), instance.in_trio() as ended:
                 run.is_failing, name = False, instance.name
                 await ended.wait()
         except Exception as error:  # noqa: BLE001 - logged and shown: one query must not end the others
