@@ -18,7 +18,9 @@ _PORTS: Final = {"http": 80, "https": 443}
 class HttpEndpoint:
     """A login in the URL goes before `login`. A bad URL raises ConfigurationError, which has only the hint."""
 
-    def __init__(self, url: str, login: str | None, tls: SecuritySettings | None, hint: str) -> None:
+    def __init__(
+        self, url: str, login: str | None, tls: SecuritySettings | None, hint: str, token: str | None = None
+    ) -> None:
         try:
             parts = urlsplit(url)
             port = parts.port
@@ -34,7 +36,9 @@ class HttpEndpoint:
         if parts.username is not None:
             login = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
         self.headers: Final[list[tuple[str, str]]] = []
-        if login is not None:
+        if token is not None:
+            self.headers.append(("Authorization", f"Bearer {token}"))
+        elif login is not None:
             self.headers.append(("Authorization", f"Basic {base64.b64encode(login.encode()).decode()}"))
         context = security_of({**(tls or {}), "security_protocol": "SSL"}).tls if parts.scheme == "https" else None
         self._network: Final[Network] = TcpNetwork() if context is None else TlsNetwork(TcpNetwork(), context)

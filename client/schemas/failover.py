@@ -51,6 +51,7 @@ class Asking:
         request_timeout: float,
         network: Network | None,
         rng: random.Random | None,
+        token: str | None = None,
         **tls: Unpack[RegistryTls],
     ) -> None:
         self._nodes: Final = _nodes_of(url)
@@ -66,7 +67,9 @@ class Asking:
         if user is not None and ":" not in user:
             raise ConfigurationError("basic_auth_user_info is user:password")
         self._headers: Final = [("Accept", f"{_TYPE}, application/json"), ("Content-Type", _TYPE)]
-        if user is not None:
+        if token is not None:
+            self._headers.append(("Authorization", f"Bearer {token}"))
+        elif user is not None:
             self._headers.append(("Authorization", f"Basic {base64.b64encode(user.encode()).decode()}"))
 
     def __str__(self) -> str:

@@ -32,6 +32,7 @@ class SchemaRegistry:
         url: str,
         *,
         basic_auth_user_info: str | None = None,
+        bearer_auth_token: str | None = None,
         request_timeout: float = 30.0,
         network: Network | None = None,
         rng: random.Random | None = None,
@@ -40,8 +41,9 @@ class SchemaRegistry:
         """`url`: http://host:port or https://host:port, or several separated by commas. Any that answers is used.
 
         `basic_auth_user_info`: `user:password`. `request_timeout`: seconds for each call, retries included.
+        `bearer_auth_token`: an OAuth token to send instead of a password.
         """
-        self._asking: Final = Asking(url, basic_auth_user_info, request_timeout, network, rng, **tls)
+        self._asking: Final = Asking(url, basic_auth_user_info, request_timeout, network, rng, bearer_auth_token, **tls)
         self._ask: Final = self._asking.ask
 
     def __str__(self) -> str:

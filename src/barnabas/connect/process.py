@@ -24,6 +24,8 @@ from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.runtime.settings.settings import SettingsError
+from barnabas.service.access.brokers import Brokers
+from barnabas.service.access.credentials import check_kafka_login
 from barnabas.service.web.server import WebServer
 
 if TYPE_CHECKING:
@@ -39,6 +41,7 @@ async def running_worker(
     metrics: Metrics,
     connectors: Sequence[ConnectorFile] = (),
     tls: TlsListener | None = None,
+    security: SecuritySettings | None = None,
 ) -> AsyncIterator[str]:
     """The block gets the API's URL once the worker is ready. At its end the tasks stop in good order.
 
@@ -46,7 +49,7 @@ async def running_worker(
     """
     if settings.idle:
         log.warning("settings have no effect", settings=sorted(settings.idle))
-    api = Api(settings.rest)
+    api = Api(settings.rest, _brokers(settings, security) if settings.rest.has_kafka_login else None)
 
     def missing() -> list[str]:
         return ["the brokers"] if api.herder is None else []
@@ -82,9 +85,18 @@ async def serve_locally(
     """Run a worker inside another program, until cancelled. Without a `group.id` it is standalone."""
     settings, metrics = read_settings(given, standalone="group.id" not in given), Metrics()
     worker = Worker(settings.worker, plugins=plugins, metrics=metrics, security=security)
-    async with running_worker(settings, worker, metrics) as url:
+    async with running_worker(settings, worker, metrics, security=security) as url:
         task_status.started(url)
         await trio.sleep_forever()
+
+
+def _brokers(settings: ConnectSettings, security: SecuritySettings | None) -> Brokers:
+    try:
+        security = security or settings.worker.secured()
+        check_kafka_login(security)
+    except (SettingError, ValueError) as error:
+        raise SettingsError([str(error)]) from None
+    return Brokers(settings.worker.bootstrap_servers, {"client_id": "barnabas-connect", **security})
 
 
 async def _create(herder: Herder, connector: ConnectorFile) -> None:

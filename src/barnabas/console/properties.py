@@ -15,8 +15,8 @@ from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.security import security_of
 from barnabas.connect.client import ConnectClient
 from barnabas.console.settings import ClusterSettings, ConsoleSettings, name_for
-from barnabas.registry.rest.login import users_of_setting
 from barnabas.runtime.settings.settings import SettingsError, unknown_setting
+from barnabas.service.access.users_file import users_of_setting
 from barnabas.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary
 from barnabas.service.web import settings as web
 from barnabas.sql.client import SqlClient

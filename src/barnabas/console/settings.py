@@ -11,7 +11,7 @@ from barnabas.net.addresses import host_of, is_loopback
 from barnabas.service.web.settings import WebSettings
 
 if TYPE_CHECKING:
-    from barnabas.registry.rest.login import User
+    from barnabas.service.access.users_file import User
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""Each user's permissions on subjects, from the rules in a file. A core.
+"""Each user's permissions on subjects, from the ACLs of their topics or from the rules in a file. A core.
 
 admin: all         *
 shop:  read,write  orders-*
@@ -9,14 +9,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from fnmatch import translate
 from typing import Final
 
+from barnabas.protocol.acls import AclOperation
 from barnabas.registry.errors import denied
 from barnabas.registry.records import SchemaVersion
 from barnabas.registry.subjects import GLOBAL_CONTEXT, Subject
+from barnabas.service.access.permissions import Permission, on_cluster, on_topic
 
 EVERYBODY: Final = "*"
 _ALL: Final = "all"
@@ -52,8 +54,7 @@ class Rights:
         """None stands for all subjects together: only a rule for `*` covers them."""
         if self.rules is None:
             return True
-        while subject is not None and (stored := Subject.read(str(subject))) != subject:
-            subject = stored  # a write to `:.::.:a` is read back from the topic as one to `a`
+        subject = _as_stored(subject)
         name = "" if subject is None or subject.context == GLOBAL_CONTEXT else str(subject)
         return any(operation in rule.operations and rule.covers(name) for rule in self.rules)
 
@@ -74,6 +75,51 @@ class Rights:
 
 
 EVERYTHING: Final = Rights()
+_ON_TOPIC: Final = {
+    Operation.READ: (AclOperation.READ, AclOperation.WRITE),
+    Operation.WRITE: (AclOperation.WRITE,),
+    Operation.DELETE: (AclOperation.DELETE,),
+    Operation.CONFIGURE: (AclOperation.ALTER_CONFIGS,),
+}
+
+
+class Undecided(Exception):
+    """The brokers must be asked first. A request checks its rights before it writes, so it can begin again."""
+
+    def __init__(self, permission: Permission) -> None:
+        super().__init__(permission)
+        self.permission: Final = permission
+
+
+@dataclass(frozen=True, slots=True)
+class TopicRights(Rights):
+    """Those of a Kafka user, for one request. The methods raise Undecided."""
+
+    known: dict[Permission, bool] = field(default_factory=dict)
+
+    def allow(self, operation: Operation, subject: Subject | None) -> bool:
+        for permission in permissions_for(operation, subject):
+            if permission not in self.known:
+                raise Undecided(permission)
+            if self.known[permission]:
+                return True
+        return False
+
+
+def permissions_for(operation: Operation, subject: Subject | None) -> list[Permission]:
+    """Any one is enough. A subject that ends in neither `-key` nor `-value` follows a topic of its own name."""
+    subject = _as_stored(subject)
+    if subject is None or subject.is_context or subject.context == GLOBAL_CONTEXT:
+        return [on_cluster(AclOperation.DESCRIBE if operation is Operation.READ else AclOperation.ALTER_CONFIGS)]
+    topic = re.sub(r"(?<=.)-(key|value)\Z", "", subject.name)
+    return [on_topic(each, topic) for each in _ON_TOPIC[operation]]
+
+
+def _as_stored(subject: Subject | None) -> Subject | None:
+    """A write to `:.::.:a` is read back from the topic as one to `a`."""
+    while subject is not None and (stored := Subject.read(str(subject))) != subject:
+        subject = stored
+    return subject
 
 
 def rights_of(user: str, rules: Sequence[Rule]) -> Rights:

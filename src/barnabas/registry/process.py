@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
@@ -21,10 +21,9 @@ from barnabas.registry.decisions.decision import Decision
 from barnabas.registry.formats.library import Library, Limits
 from barnabas.registry.log.reader import LogReader
 from barnabas.registry.log.writer import LogWriter
-from barnabas.registry.permissions import EVERYTHING, Rights, rights_of
 from barnabas.registry.rest.api import Api
+from barnabas.registry.rest.front import guarded
 from barnabas.registry.rest.http import handler
-from barnabas.registry.rest.login import read_permissions, read_users, with_login, without_role
 from barnabas.registry.rest.metrics import RequestStatistics, add_registry_metrics
 from barnabas.registry.rest.response_cache import KeptAnswers
 from barnabas.registry.settings import RegistrySettings
@@ -35,6 +34,7 @@ from barnabas.runtime.http.node_pages import probe_pages, show
 from barnabas.runtime.http.server import Answer, Handler, HttpLimits, HttpRequest, HttpServer
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.service.access.callers import Authority
 from barnabas.service.topics import check_compacted
 
 if TYPE_CHECKING:
@@ -74,12 +74,13 @@ async def run_registry(
     *,
     tls: TlsListener | None = None,
     metrics: Metrics | None = None,
+    brokers: Authority | None = None,
     task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED,
 ) -> None:
     """Run until cancelled. Reports the registry's URL to `task_status` once clients can use it.
 
     `cluster` must be open. The registry's own clients connect through `network`, which `tls` encrypts. `metrics`
-    receives the registry's metrics. Raises NodeFailure if the registry cannot start.
+    receives the registry's metrics. With `brokers`, Kafka's users log in. Raises NodeFailure if it cannot start.
     """
     library = Library(Limits(settings.max_characters, settings.max_references))
     workers = Workers(settings.threads)
@@ -94,7 +95,10 @@ async def run_registry(
     requests = RequestStatistics()
     metrics, ready = metrics or Metrics(), trio.Event()
     add_registry_metrics(metrics, reader, requests)
-    measured = requests.measured(_guarded(lambda rights: _with_probes(pages(rights), metrics, ready), settings))
+    probed = _with_probes(metrics, ready)
+    measured = requests.measured(
+        guarded(lambda rights, caller: partial(probed, pages(rights, caller)), settings, brokers)
+    )
     http = HttpServer(network, settings.address, measured, limits, setting="listeners", tls=tls)
     await http.bind()
     async with trio.open_nursery() as nursery:
@@ -111,12 +115,12 @@ async def run_registry(
         task_status.started(url)
 
 
-def _with_probes(api: Handler, metrics: Metrics, ready: trio.Event) -> Handler:
+def _with_probes(metrics: Metrics, ready: trio.Event) -> Callable[[Handler, HttpRequest], Awaitable[Answer]]:
     """Probes get an answer at once. Other requests wait until the schemas are read."""
     pages = probe_pages(metrics, lambda: [] if ready.is_set() else ["the schemas"])
     probes = show(pages)
 
-    async def handle(request: HttpRequest) -> Answer:
+    async def handle(api: Handler, request: HttpRequest) -> Answer:
         if request.path in pages:
             return await probes(request)
         if not ready.is_set():
@@ -124,33 +128,6 @@ def _with_probes(api: Handler, metrics: Metrics, ready: trio.Event) -> Handler:
         return await api(request)
 
     return handle
-
-
-def _guarded(pages: Callable[[Rights], Handler], settings: RegistrySettings) -> Handler:
-    """The pages for the users in the settings' files."""
-    if not settings.users_file:
-        return pages(EVERYTHING)
-    users = _read("barnabas.http.users.file", settings.users_file, read_users)
-    if settings.roles is None and (cut := sorted(name for name, user in users.items() if user.may_be_cut)):
-        advice = "the rest of the line is taken as roles; write \\, for a comma in a password"
-        log.warning("passwords end at the first comma", file=settings.users_file, users=cut, advice=advice)
-    if settings.permissions_file:
-        read = partial(read_permissions, users=users)
-        rules = _read("barnabas.http.permissions.file", settings.permissions_file, read)
-        handlers = {user: pages(rights_of(user, rules)) for user in users}
-    else:
-        handlers = dict.fromkeys(users, pages(EVERYTHING))
-    if settings.roles is not None:
-        handlers |= {name: without_role for name, user in users.items() if not user.has_one_of(settings.roles)}
-    return with_login(handlers, users)
-
-
-def _read(setting: str, path: str, read: Callable[[str], T]) -> T:
-    try:
-        return read(path)
-    except (OSError, ValueError) as error:
-        reason = error.strerror if isinstance(error, OSError) else error
-        raise NodeFailure(f"{setting}: {path}: {reason}") from None
 
 
 async def ensure_topic(cluster: Cluster, settings: RegistrySettings) -> None:

@@ -30,6 +30,8 @@ from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.runtime.settings.settings import SettingsError
 from barnabas.runtime.tls import TlsListener
+from barnabas.service.access.brokers import Brokers
+from barnabas.service.access.credentials import check_kafka_login
 from barnabas.service.program import Service, run_service
 from barnabas.service.sources import process_settings, refuse_two_spellings
 
@@ -55,6 +57,8 @@ def _prepare(config: Path, given: Mapping[str, str]) -> Service:
         settings = read_settings(given)
         security = security_settings(config, security_of_store(given))
         own = node_settings(given)
+        if settings.has_kafka_login:
+            check_kafka_login(security)
     except (ValueError, ConfigurationError) as error:
         raise SettingsError(str(error).splitlines()) from None
     refuse_two_spellings(own)
@@ -66,7 +70,7 @@ def _prepare(config: Path, given: Mapping[str, str]) -> Service:
         process_settings(own, encrypts=settings.encrypts).changed(plain),
         partial(_running, settings, security),
         encrypts=settings.encrypts,
-        exposes_passwords=bool(settings.users_file) and not is_private,
+        exposes_passwords=bool(settings.users_file or settings.has_kafka_login) and not is_private,
         waits_for="the schemas",
         logs_readiness=True,
     )
@@ -81,6 +85,9 @@ async def _running(
             Cluster(settings.bootstrap, client_id="barnabas-registry", **security) as cluster,
             Background() as nursery,
         ):
-            yield await nursery.start(partial(run_registry, settings, cluster, TcpNetwork(), tls=tls, metrics=metrics))
+            client = {"client_id": cluster.client_id, **security}
+            brokers = Brokers(settings.bootstrap, client) if settings.has_kafka_login else None
+            run = partial(run_registry, settings, cluster, TcpNetwork(), tls=tls, metrics=metrics, brokers=brokers)
+            yield await nursery.start(run)
     except ClientError as error:
         raise NodeFailure(f"the registry cannot run: {error}") from None

@@ -61,9 +61,13 @@ class Logger:
         """An error, with the traceback of the exception that is being handled."""
         self._log("error", event, {"exc_info": True, **values})
 
-    def _log(self, level: str, event: str, values: dict[str, Any]) -> None:
+    def always(self, event: str, **values: Any) -> None:
+        """Information that no level hides, if the log is the process's own."""
+        self._log("info", event, values, is_forced=True)
+
+    def _log(self, level: str, event: str, values: dict[str, Any], *, is_forced: bool = False) -> None:
         number = _LEVELS[level]
-        if not (_is_seen(number) if _embedded else levels.allows(self._name, number)):
+        if not (_is_seen(number) if _embedded else is_forced or levels.allows(self._name, number)):
             return
         if has_provided():
             values = _without_provided(values)

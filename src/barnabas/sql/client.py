@@ -108,11 +108,14 @@ class SqlClient:
         url: str = DEFAULT_URL,
         *,
         login: str | None = None,
+        token: str | None = None,
         tls: SecuritySettings | None = None,
         timeout: float = 120.0,
     ) -> None:
         """`login` is `user:password`, and may also be part of the URL. `tls` has `ssl_` settings for https."""
-        self._api: Final = HttpEndpoint(url, login, tls, f"the address of an SQL server looks like {DEFAULT_URL}")
+        self._api: Final = HttpEndpoint(
+            url, login, tls, f"the address of an SQL server looks like {DEFAULT_URL}", token
+        )
         self.url: Final = self._api.url
         """Without the login."""
         self._timeout: Final = timeout

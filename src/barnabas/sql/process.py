@@ -16,6 +16,7 @@ from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.service.web.server import WebServer
 from barnabas.sql.engine.engine import Engine
 from barnabas.sql.engine.refusals import Refused
+from barnabas.sql.engine.users import brokers_of
 from barnabas.sql.errors import SqlError
 from barnabas.sql.properties import ServerSettings, read_settings
 from barnabas.sql.rest.app import Api
@@ -33,7 +34,7 @@ async def running_server(
     The listener opens first, so that a port in use is reported at once. It also closes first, so that no request meets
     an engine that is half closed.
     """
-    api, serving, has_stopped = Api(settings.rest), trio.CancelScope(), trio.Event()
+    api, serving, has_stopped = Api(settings.rest, brokers_of(settings.engine)), trio.CancelScope(), trio.Event()
 
     def missing() -> list[str]:
         return ["the brokers"] if api.engine is None else []

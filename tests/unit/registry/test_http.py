@@ -14,8 +14,8 @@ import pytest
 from barnabas.registry.formats.library import Library
 from barnabas.registry.rest.api import Api
 from barnabas.registry.rest.http import handler
-from barnabas.registry.rest.login import read_users, with_login
 from barnabas.runtime.http.server import Handler, HttpError, HttpRequest
+from barnabas.service.access.users_file import read_users, with_login
 from tests.support.registry import memory_registry
 from tests.support.registry.memory_registry import MemoryLog
 

@@ -4,8 +4,8 @@ import base64
 
 import pytest
 
-from barnabas.registry.rest.login import known_user, read_users
 from barnabas.registry.settings import read_settings
+from barnabas.service.access.users_file import known_user, read_users
 from barnabas.service.sources import provided
 
 STORE = {"kafkastore.bootstrap.servers": "a:1"}

@@ -18,17 +18,26 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 from barnabas.client.errors import ClientError
 from barnabas.connect.api import ConnectError, SettingError
 from barnabas.connect.herder.herder import Herder
-from barnabas.connect.herder.refusals import Forbidden, Refusal
+from barnabas.connect.herder.refusals import Refusal
 from barnabas.connect.rest import connectors, worker
 from barnabas.connect.rest.calls import Answer, Call, Handler
-from barnabas.connect.rest.settings import ORIGINS, RestSettings
+from barnabas.connect.rest.requirements import REQUIREMENTS
+from barnabas.connect.rest.settings import RestSettings
 from barnabas.connect.runtime.plugins import PluginError
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.audit import audit
+from barnabas.service.access.callers import Authority
+from barnabas.service.access.gate import Gate
 from barnabas.service.access.permissions import AccessError
+from barnabas.service.access.policy import Access, check_origin
+from barnabas.service.web.guards import peer_of
 
 log = get_logger("barnabas.connect.rest")
 
-_ROUTES: Final = [(compile_path(path)[0], methods) for path, methods in {**worker.ROUTES, **connectors.ROUTES}.items()]
+_ROUTES: Final = [
+    (compile_path(path)[0], path, methods) for path, methods in {**worker.ROUTES, **connectors.ROUTES}.items()
+]
+_VALIDATE: Final = "PUT /connector-plugins/{name}/config/validate"
 _REQUEST_SECONDS: Final = 90.0
 _STARTING: Final = "Worker is still starting up."
 
@@ -36,7 +45,8 @@ _STARTING: Final = "Worker is still starting up."
 class Api:
     """It answers 503 until it has a herder."""
 
-    def __init__(self, settings: RestSettings) -> None:
+    def __init__(self, settings: RestSettings, brokers: Authority | None = None) -> None:
+        self._gate: Final = Gate("Connect", settings.users, brokers)
         self.herder: Herder | None = None
         self._settings: Final = settings
 
@@ -59,7 +69,10 @@ class Api:
             with trio.move_on_after(_REQUEST_SECONDS):
                 return await self._answer(request)
             return _error(500, "Request timed out")
-        except (Refusal, AccessError) as refusal:
+        except AccessError as error:
+            body = (_plain_error(401) if error.status == 401 else _error(error.status, str(error))).body
+            return Answer(error.status, body, error.headers)
+        except Refusal as refusal:
             return _error(refusal.status, str(refusal))
         except (PluginError, SettingError) as error:
             return _error(400, str(error))
@@ -76,12 +89,15 @@ class Api:
 
     async def _answer(self, request: Request) -> Answer:
         path = self._path_of(request)
-        self._check_origin(request)
-        if path != "/health" and not self._is_logged_in(request):
-            return Answer(401, _plain_error(401).body, {"WWW-Authenticate": 'Basic realm="Connect"'})
-        if (methods := _match(path, request)) is None:
+        check_origin(request.method, request.headers.get("origin"), self._settings.origins, self._settings.methods)
+        method = "GET" if request.method == "HEAD" else request.method
+        pattern, methods = _match(path, request)
+        route, handler = f"{method} {pattern}", methods.get(method)
+        requirement = Access.LOGIN if handler is None else REQUIREMENTS.get(route)
+        caller = await self._gate.admit(request.headers.get("authorization", ""), peer_of(request), requirement)
+        if not methods:
             return _plain_error(404)
-        if (handler := methods.get("GET" if request.method == "HEAD" else request.method)) is None:
+        if handler is None:
             return Answer(405, _plain_error(405).body, {"Allow": ", ".join(methods)})
         if self.herder is None:
             return (
@@ -89,7 +105,11 @@ class Api:
                 if path == "/health"
                 else _error(503, _STARTING)
             )
-        return await handler(Call(self.herder, request))
+        call = Call(self.herder, request, caller)
+        if method != "GET" and route != _VALIDATE:
+            named = {"name": str((await call.body()).get("name"))[:1000]} if route == "POST /connectors" else {}
+            audit("connect", caller.name, f"{method} {path}", **named)
+        return await handler(call)
 
     def _path_of(self, request: Request) -> str:
         """Still quoted, because a connector's name may have a slash."""
@@ -98,29 +118,14 @@ class Api:
             path = path.removeprefix(self._settings.listener.prefix)
         return path.rstrip("/") or "/"
 
-    def _check_origin(self, request: Request) -> None:
-        """Any page may make a browser send a POST to 127.0.0.1. Browsers name the page, and programs do not."""
-        origin, allowed = request.headers.get("origin"), self._settings.origins
-        if origin is None or request.method in ("GET", "HEAD"):
-            return
-        if not ("*" in allowed or origin in allowed) or request.method not in self._settings.methods:
-            raise Forbidden(f"A web page may make changes only if {ORIGINS} and access.control.allow.methods allow it")
 
-    def _is_logged_in(self, request: Request) -> bool:
-        if not self._settings.users:
-            return True
-        from barnabas.registry.rest.login import known_user  # noqa: PLC0415 - only a worker with a login loads it
-
-        return known_user(request.headers.get("authorization", ""), self._settings.users) is not None
-
-
-def _match(path: str, request: Request) -> Mapping[str, Handler] | None:
-    """The handlers of a path, by method. The request gets the path's parameters."""
-    for pattern, methods in _ROUTES:
+def _match(path: str, request: Request) -> tuple[str, Mapping[str, Handler]]:
+    """The route of a path, and its handlers by method. The request gets the path's parameters."""
+    for pattern, route, methods in _ROUTES:
         if found := pattern.match(path):
             request.scope["path_params"] = found.groupdict()
-            return methods
-    return None
+            return route, methods
+    return "", {}
 
 
 def _error(status: int, message: str) -> Answer:

@@ -9,7 +9,7 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from barnabas.net.addresses import host_port_text
-from barnabas.registry.rest.login import User, users_of_setting
+from barnabas.service.access.users_file import User, users_of_setting
 from barnabas.service.web import settings as web
 
 USERS: Final = "barnabas.http.users.file"

@@ -23,8 +23,8 @@ async def worker_of(visit: Visit) -> ConnectClient:
     try:
         await ConnectClient(client.url, **arguments).ask("GET", "connectors")
     except AuthenticationFailed:
-        return ConnectClient(client.url, login=f"{credentials.user}:{credentials.password}", **arguments)
-    advice = "Every user of this console could use the worker's permissions. Give it `barnabas.http.users.file`."
+        return ConnectClient(client.url, **credentials.for_api(), **arguments)
+    advice = "Every user of this console could use the worker's permissions. Give it `authentication.method=BASIC`."
     raise Problem("The Connect worker has no login.", 403, advice)
 
 

@@ -7,20 +7,22 @@ another may see.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator
-from dataclasses import dataclass, field
 from typing import Any, Final, TypeVar, cast
 
 import trio
 
 from barnabas.client.admin import Admin
-from barnabas.client.errors import AuthenticationFailed, ClientError
+from barnabas.client.errors import ClientError
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.console.frame.jobs import Job
 from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.problems import Problem
 from barnabas.console.settings import ClusterSettings, ConsoleSettings
-from barnabas.registry.rest.login import has_password
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.brokers import Brokers
+from barnabas.service.access.credentials import Credentials
+from barnabas.service.access.gate import Gate
+from barnabas.service.access.permissions import AccessError
 
 log = get_logger("barnabas.console")
 
@@ -29,31 +31,16 @@ _NEWS_SECONDS: Final = 5.0
 _KEPT_JOBS: Final = 20
 
 
-@dataclass(frozen=True, slots=True)
-class Credentials:
-    """What a user typed to log in."""
-
-    user: str
-    password: str = field(repr=False)
-
-
 def client_arguments(cluster: ClusterSettings, credentials: Credentials | None) -> dict[str, Any]:
     """The keyword arguments for any client of this user."""
     arguments = {"client_id": cluster.client_id, **cluster.security}
-    if credentials is not None and not cluster.users:
-        arguments.pop("sasl_tokenauth", None)
-        arguments |= {"sasl_username": credentials.user, "sasl_password": credentials.password}
-    return arguments
+    return arguments if credentials is None or cluster.users else credentials.for_kafka(arguments)
 
 
-async def try_login(cluster: ClusterSettings, credentials: Credentials) -> None:
-    """Log in on a new connection. Raises AuthenticationFailed, or another ClientError if no broker answers."""
-    if cluster.users:
-        if not has_password(cluster.users, credentials.user, credentials.password):
-            raise AuthenticationFailed("the users file does not have this name and password")
-        return
-    async with Admin(cluster.bootstrap, timeout=cluster.timeout, **client_arguments(cluster, credentials)) as admin:
-        await admin.cluster.refresh([])
+def gate_of(cluster: ClusterSettings) -> Gate:
+    """A link has its own rhythm of checks, so no answer of the brokers is kept."""
+    client = {"request_timeout": cluster.timeout, **client_arguments(cluster, None)}
+    return Gate("console", cluster.users, Brokers(cluster.bootstrap, client, trust_seconds=0), attempts=5)
 
 
 class Link:
@@ -154,13 +141,12 @@ class Link:
         if self.credentials is None:
             return
         try:
-            await try_login(self.cluster, self.credentials)
-        except AuthenticationFailed:
-            log.info("a login is no longer valid", user=self.credentials.user, cluster=self.cluster.name)
-            self.is_revoked = True
-            self.close()
-        except ClientError as error:
-            log.debug("a login could not be checked", reason=str(error))
+            await gate_of(self.cluster).verify(self.credentials)
+        except AccessError as error:
+            if error.status == 401:
+                log.info("a login is no longer valid", user=self.credentials.name, cluster=self.cluster.name)
+                self.is_revoked = True
+                self.close()
 
 
 def _registry(cluster: ClusterSettings, credentials: Credentials | None) -> SchemaRegistry | None:
@@ -168,7 +154,7 @@ def _registry(cluster: ClusterSettings, credentials: Credentials | None) -> Sche
         return None
     arguments = dict(cluster.registry)
     if credentials is not None and ("basic_auth_user_info" in arguments or "@" in arguments["url"]):
-        arguments["basic_auth_user_info"] = f"{credentials.user}:{credentials.password}"
+        arguments |= credentials.for_registry()
     return SchemaRegistry(arguments.pop("url"), request_timeout=cluster.timeout, **arguments)
 
 

@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
 from typing import Final
 
 import trio
 from starlette.responses import Response
 
-from barnabas.client.errors import AuthenticationFailed, ClientError, ConfigurationError
-from barnabas.console.frame.links import Credentials, Link, try_login
+from barnabas.client.errors import ClientError
+from barnabas.console.frame.links import Link
 from barnabas.console.frame.problems import Problem, explain
-from barnabas.console.frame.rendering import seconds_text
 from barnabas.console.frame.state import Session
 from barnabas.console.frame.visit import Visit
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.credentials import Credentials
+from barnabas.service.access.permissions import AccessError
+from barnabas.service.web.guards import peer_of
 from barnabas.service.web.sessions import new_token
 
 log = get_logger("barnabas.console")
@@ -28,11 +29,21 @@ async def enter(visit: Visit) -> bool:
     if not visit.console.settings.login:
         visit.entered = await links.open(visit.cluster, None)
         return True
-    link = _login_of(visit)
+    link, sent = _login_of(visit), Credentials.of_header(visit.request.headers.get("authorization", ""))
+    if sent is not None and sent.is_token and (link is None or link.is_revoked or _has_other_token(link, sent)):
+        try:
+            await sign_in(visit, sent)
+        except Problem:  # a proxy may add a token that is not for the cluster, and the form still works then
+            return False
+        link = _login_of(visit)
     if visit.session is None or link is None or link.is_revoked:
         return False
     visit.entered = visit.session.logins[visit.cluster.name] = await links.open(visit.cluster, link.credentials)
     return True
+
+
+def _has_other_token(link: Link, sent: Credentials) -> bool:
+    return link.credentials is not None and link.credentials.is_token and link.credentials != sent
 
 
 def _login_of(visit: Visit) -> Link | None:
@@ -56,32 +67,28 @@ async def login_page(visit: Visit) -> Response:
         ended = Problem("The cluster no longer accepts your password.") if link and link.is_revoked else None
         return visit.render("frame/login.html", problem=ended)
     try:
-        await _log_in(visit, Credentials(visit.form.text("user"), visit.form.raw("password")))
+        await sign_in(visit, Credentials(visit.form.text("user"), visit.form.raw("password")))
     except (Problem, ClientError) as error:
         problem = explain(error)
         return visit.render("frame/login.html", status_code=problem.status, problem=problem)
     return visit.redirect(then)
 
 
-async def _log_in(visit: Visit, credentials: Credentials) -> None:
-    console, user = visit.console, credentials.user
-    if not user or not credentials.password or len(user + credentials.password) > _LONGEST:
+async def sign_in(visit: Visit, credentials: Credentials) -> None:
+    """Begin a session, wherever the password or token came from. Raises Problem."""
+    console, user, peer = visit.console, credentials.name, peer_of(visit.request)
+    if not credentials.is_token and not (user and credentials.secret and len(user + credentials.secret) <= _LONGEST):
         raise Problem("Give your user name and its password.")
-    peer = visit.request.client.host if visit.request.client else ""
-    # The limit of a user alone is the highest, so that strangers cannot easily lock a user out.
-    limits: dict[Hashable, int] = {("both", peer, hash(user)): 5, ("peer", peer): 50, ("user", hash(user)): 100}
-    if wait := console.guesses.attempt(limits, trio.current_time()):
-        raise Problem("There were too many wrong passwords.", 429, f"Try again in {seconds_text(max(wait, 1))}.")
     try:
-        await try_login(visit.cluster, credentials)
-    except (AuthenticationFailed, ConfigurationError) as error:
-        log.warning("login refused", user=user, peer=peer, cluster=visit.cluster.name, reason=str(error))
-        judge = "console" if visit.cluster.users else "cluster"
-        raise Problem(f"The {judge} refused this name and password.", 403) from None
-    except ClientError:
-        console.guesses.take_back(limits)
-        raise
-    console.guesses.take_back(limits)
+        await console.gates[visit.cluster.name].log_in(credentials, peer)
+    except AccessError as error:
+        if error.status != 401:
+            raise Problem(str(error), error.status) from None
+        judge, what = (
+            "console" if visit.cluster.users else "cluster",
+            "token" if credentials.is_token else "name and password",
+        )
+        raise Problem(f"The {judge} refused this {what}.", 403) from None
     link = await console.links.open(visit.cluster, credentials)
     # Somebody else may have chosen the cookie that the browser had before.
     others = visit.session.logins if visit.session else {}

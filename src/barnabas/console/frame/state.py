@@ -9,11 +9,11 @@ from typing import Final
 
 import trio
 
-from barnabas.console.frame.links import Link, Links
+from barnabas.console.frame.links import Link, Links, gate_of
 from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.rendering import Renderer
 from barnabas.console.settings import ConsoleSettings
-from barnabas.service.web.sessions import Guesses, Sessions, new_token
+from barnabas.service.web.sessions import Sessions, new_token
 
 _MOST_SESSIONS: Final = 10_000
 _MOST_PLANS: Final = 8
@@ -22,7 +22,6 @@ _MOST_CHARACTERS_OF_LINK: Final = 4_000_000
 """In the forms of a link's previews. A client can begin any number of sessions."""
 _PLAN_SECONDS: Final = 900.0
 _TIDY_SECONDS: Final = 10.0
-GUESS_SECONDS: Final = 300.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +85,7 @@ class Console:
         self.clusters: Final = {cluster.name: cluster for cluster in settings.clusters}
         self.renderer: Final = Renderer()
         self.links: Final = Links(settings, nursery)
-        self.guesses: Final = Guesses(GUESS_SECONDS)
+        self.gates: Final = {cluster.name: gate_of(cluster) for cluster in settings.clusters}
         self.sessions: Final = Sessions[Session](
             idle=settings.session_idle, lifetime=settings.session_lifetime, most=_MOST_SESSIONS
         )

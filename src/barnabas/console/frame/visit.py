@@ -80,7 +80,7 @@ class Visit:
     @property
     def user(self) -> str | None:
         """The name with which the user logged in."""
-        return self.entered.credentials.user if self.entered and self.entered.credentials else None
+        return self.entered.credentials.name if self.entered and self.entered.credentials else None
 
     def shared(self, make: Callable[[Link], T]) -> T:
         """The one `make(link)` for this cluster and these credentials."""

@@ -21,7 +21,7 @@ async def server_of(visit: Visit) -> SqlClient:
     try:
         await SqlClient(client.url, **arguments).execute("SHOW VARIABLES;")
     except AuthenticationFailed:
-        return SqlClient(client.url, login=f"{credentials.user}:{credentials.password}", **arguments)
+        return SqlClient(client.url, **credentials.for_api(), **arguments)
     advice = "Every user of this console could use the server's permissions. Give it `authentication.method=BASIC`."
     raise Problem("The SQL server has no login.", 403, advice)
 

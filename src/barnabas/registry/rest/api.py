@@ -26,15 +26,19 @@ from barnabas.registry.errors import (
     no_such_page,
 )
 from barnabas.registry.formats.library import Library
-from barnabas.registry.permissions import EVERYTHING, Operation, Rights
+from barnabas.registry.permissions import EVERYTHING, Operation, Rights, TopicRights, Undecided, permissions_for
 from barnabas.registry.records import AVRO, LATEST, Schema, SchemaVersion, as_text, read_references
 from barnabas.registry.rest.routes import check
 from barnabas.registry.state import LEVEL, State
 from barnabas.registry.subjects import DEFAULT_CONTEXT, EVERY_CONTEXT, Subject
 from barnabas.registry.workers import Workers
+from barnabas.service.access.audit import audit
+from barnabas.service.access.callers import NOBODY, Caller
+from barnabas.service.access.permissions import Permission
 
 T = TypeVar("T")
 Json = Any
+_SINGLE_QUESTIONS: Final = 3
 _CONFIG: Final = ("compatibility", "compatibilityGroup", "normalize", "validateNewSchemas", *SETTINGS)
 """The settings that this registry supports. Others are refused, so that nobody relies on them."""
 _TAG_CHANGES: Final = ("schemaTagsToAdd", "schemaTagsToRemove", "propagateSchemaTags")
@@ -66,6 +70,7 @@ class Call:
     body: Json = None
     rights: Rights = EVERYTHING
     """The rights of the requesting user."""
+    caller: Caller = NOBODY
 
     def text(self, name: str, default: str = "") -> str:
         return self.query.get(name, [default])[0]
@@ -112,8 +117,43 @@ class Api:
         }
 
     async def answer(self, call: Call) -> Json | Plain:
-        """The response to a call. Raises RegistryError."""
-        return await self._workers.finish(partial(self._answer, call))
+        """The response to a call. Raises RegistryError and AccessError."""
+        while True:
+            try:
+                return await self._workers.finish(partial(self._answer, call))
+            except Undecided as undecided:
+                await self._learn(call, undecided.permission)
+
+    async def _learn(self, call: Call, permission: Permission) -> None:
+        """A request that goes through many subjects gets the answers for all of them at once."""
+        assert isinstance(call.rights, TopicRights)
+        wanted, known = {permission}, call.rights.known
+        if len(known) >= _SINGLE_QUESTIONS:
+            wanted |= {each for name in self._log.state.subjects for each in permissions_for(Operation.READ, name)}
+        wanted -= known.keys()
+        granted = await call.caller.granted(wanted)
+        known.update({each: each in granted for each in wanted})
+
+    async def _write(self, call: Call, decide: Callable[[State], Decision[T]]) -> T:
+        """The audit log comes first, because a write that times out may still take effect."""
+        audit("registry", call.caller.name, f"{call.method} /{'/'.join(call.path)}")
+        return await self._log.write(decide)
+
+    def _posted(self, call: Call, subject: Subject) -> Schema:
+        schema = _schema(call, subject)
+        self._check_references(call, subject, schema)
+        return schema
+
+    def _check_references(self, call: Call, subject: Subject, schema: Schema) -> None:
+        """Before an answer that may quote what a schema refers to, directly or not."""
+        waiting, seen = [(subject, schema)] if call.caller.is_kafka_user else [], set[tuple[Subject, int]]()
+        while waiting:
+            subject, schema = waiting.pop()
+            for key in {(subject.beside(each.subject), each.version) for each in schema.references} - seen:
+                seen.add(key)
+                call.rights.check(Operation.READ, key[0])
+                versions = self._log.state.versions(key[0], deleted=True)
+                waiting += [(key[0], each.schema) for each in versions if key[1] in (each.version, LATEST)]
 
     async def _answer(self, call: Call) -> Json | Plain:
         call = _in_context(call)
@@ -173,14 +213,14 @@ class Api:
                 return _page(call, self._names(call, prefix, deleted=deleted, deleted_only=deleted_only))
             case "POST", name:
                 subject, normalize = Subject.read(name), call.flag("normalize")
-                schema = _schema(call, subject)
+                schema = self._posted(call, subject)
                 lookup = partial(
                     queries.lookup, library=self._library, subject=subject, schema=schema, rights=call.rights
                 )
                 return self._shown(call, await self._ask(partial(lookup, normalize=normalize, deleted=deleted)))
             case "DELETE", name:
                 subject, permanent = Subject.read(name), call.flag("permanent")
-                return await self._log.write(partial(delete_subject, subject=subject, permanent=permanent))
+                return await self._write(call, partial(delete_subject, subject=subject, permanent=permanent))
             case "GET", name, "metadata":
                 wanted = dict(zip(call.query.get("key", ()), call.query.get("value", ()), strict=False))
                 ask = partial(queries.latest_with, subject=Subject.read(name), properties=wanted, deleted=deleted)
@@ -195,7 +235,7 @@ class Api:
         raise no_such_page()
 
     async def _register(self, call: Call, subject: Subject) -> Json:
-        schema, body = _schema(call, subject), call.body
+        schema, body = self._posted(call, subject), call.body
         for name in _TAG_CHANGES:
             if body.get(name):
                 raise RegistryError(422, f"{name} has no effect in this registry. Write the tags into the schema")
@@ -203,7 +243,7 @@ class Api:
         wanted = Registration(
             schema, version if version >= LATEST else 0, id, call.flag("normalize"), call.flag("force")
         )
-        found = await self._log.write(partial(register, library=self._library, subject=subject, wanted=wanted))
+        found = await self._write(call, partial(register, library=self._library, subject=subject, wanted=wanted))
         return {"id": found.id, "version": found.version, **self._content(call, found)}
 
     async def _version(self, call: Call, subject: Subject, version: int | str, rest: Sequence[str]) -> Json | Plain:
@@ -222,8 +262,8 @@ class Api:
                 return _page(call, list(dict.fromkeys(each.id for each in referrers)))
             case ("DELETE",):
                 permanent = call.flag("permanent")
-                return await self._log.write(
-                    partial(delete_version, subject=subject, number=number, permanent=permanent)
+                return await self._write(
+                    call, partial(delete_version, subject=subject, number=number, permanent=permanent)
                 )
         raise no_such_page()
 
@@ -285,11 +325,11 @@ class Api:
                 return dict(await self._ask(partial(queries.config, subject=subject, in_effect=in_effect)))
             case "PUT":
                 changes = _changes(call.body)
-                config = dict(await self._log.write(partial(set_config, subject=subject, changes=changes)))
+                config = dict(await self._write(call, partial(set_config, subject=subject, changes=changes)))
                 level = {"compatibility": config.pop(LEVEL)} if LEVEL in config else {}
                 return {**level, **config}
             case "DELETE":
-                return dict(await self._log.write(partial(delete_config, subject=subject)))
+                return dict(await self._write(call, partial(delete_config, subject=subject)))
         raise no_such_page()
 
     async def _mode(self, call: Call, subject: Subject | None) -> Json:
@@ -300,17 +340,17 @@ class Api:
             case "PUT":
                 mode = _object(call.body).get("mode")
                 change = partial(set_mode, subject=subject, mode=mode, force=call.flag("force"))
-                return {"mode": await self._log.write(change)}
+                return {"mode": await self._write(call, change)}
             case "DELETE":
                 if call.flag("recursive"):
                     raise RegistryError(
                         422, "recursive has no effect in this registry. Delete the mode of each subject"
                     )
-                return {"mode": await self._log.write(partial(delete_mode, subject=subject))}
+                return {"mode": await self._write(call, partial(delete_mode, subject=subject))}
         raise no_such_page()
 
     async def _check(self, call: Call, subject: Subject, version: int | str) -> Json:
-        schema, verbose = _schema(call, subject), call.flag("verbose")
+        schema, verbose = self._posted(call, subject), call.flag("verbose")
         ask = partial(queries.reasons_against, library=self._library, subject=subject, number=version, schema=schema)
         try:
             reasons = await self._ask(partial(ask, normalize=call.flag("normalize")))

@@ -14,11 +14,14 @@ from barnabas.registry.rest.apicurio import pages as apicurio
 from barnabas.registry.rest.response_cache import KeptAnswers
 from barnabas.runtime.http.router import path_parts
 from barnabas.runtime.http.server import Answer, Handler, HttpError, HttpRequest
+from barnabas.service.access.callers import NOBODY, Caller
 
 _TYPE: Final = "application/vnd.schemaregistry.v1+json"
 
 
-def handler(api: Api, most_bytes: int, rights: Rights = EVERYTHING, *, kept: KeptAnswers | None = None) -> Handler:
+def handler(
+    api: Api, most_bytes: int, rights: Rights = EVERYTHING, caller: Caller = NOBODY, *, kept: KeptAnswers | None = None
+) -> Handler:
     """Answers the requests of a user with these rights. A larger body is refused.
 
     `kept`: a response cache that all users share. Without it, every response is computed.
@@ -31,7 +34,7 @@ def handler(api: Api, most_bytes: int, rights: Rights = EVERYTHING, *, kept: Kep
             text = await request.read(most_bytes) if request.method in ("POST", "PUT") else None
         except HttpError as error:  # the body is too large, for example
             return _answer(error.answer.status, {"error_code": error.answer.status, "message": str(error)})
-        call = Call(request.method, path, query, text, rights)
+        call = Call(request.method, path, query, text, rights, caller)
         if path[: len(apicurio.ROOT)] == apicurio.ROOT:
             return await apicurio.answer(api, call, request)
         try:
@@ -39,7 +42,7 @@ def handler(api: Api, most_bytes: int, rights: Rights = EVERYTHING, *, kept: Kep
         except RegistryError as error:
             return _answer(error.status, {"error_code": error.code, "message": error.text})
 
-    if kept is None:
+    if kept is None or caller.is_kafka_user:  # ACLs change while the state stays the same
         return answer
 
     async def answer_or_repeat(request: HttpRequest) -> Answer:

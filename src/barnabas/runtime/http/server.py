@@ -79,7 +79,9 @@ class HttpError(Exception):
 class HttpRequest:
     """A request whose head has arrived."""
 
-    def __init__(self, head: h11.Request, read: Callable[[int | None], Awaitable[bytes]]) -> None:
+    def __init__(self, head: h11.Request, read: Callable[[int | None], Awaitable[bytes]], peer: str = "") -> None:
+        self.peer: Final = peer
+        """The client's host."""
         path, _, query = head.target.decode("ascii", "replace").partition("?")
         self.method: Final = head.method.decode("ascii")
         self.path: Final = _SCHEME_AND_HOST.sub("/", path)
@@ -227,7 +229,7 @@ class _HttpConnection:
             return False
         if head is None:
             return False
-        answer = await self._answer(HttpRequest(head, self._read_body))
+        answer = await self._answer(HttpRequest(head, self._read_body, self._transport.peer.rpartition(":")[0]))
         close = not isinstance(self._next, h11.EndOfMessage)
         await self._send(answer, head_only=head.method == b"HEAD", close=close)
         if close and answer.status != 408:

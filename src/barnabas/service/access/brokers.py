@@ -1,7 +1,7 @@
 """Asks the brokers whether a login is good and what it may do, on a new connection with that login.
 
-So every rule of any authorizer applies, and the service needs no permission to read ACLs. An ACL's host is compared with
-the service's address.
+So every rule of any authorizer applies, and the service needs no permission to read ACLs. An ACL's host is compared
+with the service's address.
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ log = get_logger("barnabas.access")
 
 TRUST_SECONDS: Final = 5.0
 """How long an answer of the brokers is used."""
+_ANSWER_SECONDS: Final = 15.0
 _MOST_ANSWERS: Final = 100_000
 _LONGEST_NAME: Final = 8000
 """Characters that surely fit into a string of the protocol."""
@@ -48,7 +49,7 @@ class Brokers:
     """`client` has the service's own arguments for a `Cluster`."""
 
     def __init__(self, bootstrap: Bootstrap, client: Mapping[str, Any], trust_seconds: float = TRUST_SECONDS) -> None:
-        self._bootstrap, self._client = bootstrap, client
+        self._bootstrap, self._client = bootstrap, {"request_timeout": _ANSWER_SECONDS, **client}
         self._trust_seconds: Final = min(trust_seconds, TRUST_SECONDS)
         self._granted: Final[OrderedDict[tuple[Credentials, Permission | None], float]] = OrderedDict()
         """Until when. None stands for the login itself. Denials are not kept, so a new right works at once."""

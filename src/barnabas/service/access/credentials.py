@@ -7,6 +7,7 @@ import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from hashlib import sha256
 from typing import Any, Final
 
 from barnabas.client.errors import ConfigurationError
@@ -30,7 +31,11 @@ class Credentials:
             name = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))["sub"]
         except (ValueError, LookupError, TypeError, RecursionError):
             name = None
-        return cls(name if name and isinstance(name, str) else "(a token without a subject)", token, is_token=True)
+        return cls(
+            name if name and isinstance(name, str) else f"token {sha256(token.encode()).hexdigest()[:16]}",
+            token,
+            is_token=True,
+        )
 
     @classmethod
     def of_header(cls, header: str) -> Credentials | None:
@@ -58,6 +63,16 @@ class Credentials:
             return f"Bearer {self.secret}"
         return "Basic " + base64.b64encode(f"{self.name}:{self.secret}".encode()).decode()
 
+    def for_api(self) -> dict[str, Any]:
+        """The arguments for `ConnectClient` and `SqlClient`."""
+        return {"token": self.secret} if self.is_token else {"login": f"{self.name}:{self.secret}"}
+
+    def for_registry(self) -> dict[str, Any]:
+        """The arguments for `SchemaRegistry`. They go before a login in its URL."""
+        if self.is_token:
+            return {"bearer_auth_token": self.secret}
+        return {"basic_auth_user_info": f"{self.name}:{self.secret}"}
+
     def for_kafka(self, own: Mapping[str, Any]) -> dict[str, Any]:
         """A service's arguments for a client, with this login in place of its own. Raises ConfigurationError."""
         arguments = {name: value for name, value in own.items() if not name.startswith("sasl_")}
@@ -67,3 +82,12 @@ class Credentials:
         if mechanism in ("GSSAPI", "OAUTHBEARER"):
             raise ConfigurationError(f"users cannot log in with a password under {mechanism}")
         return arguments | {"sasl_mechanism": mechanism, "sasl_username": self.name, "sasl_password": self.secret}
+
+
+def check_kafka_login(own: Mapping[str, Any]) -> None:
+    """Raises ValueError unless Kafka's users can log in where the service does."""
+    if own.get("sasl_mechanism") in (None, "GSSAPI"):
+        raise ValueError(
+            "authentication.method: the brokers check each login, so the service needs security.protocol=SASL_SSL or "
+            "SASL_PLAINTEXT, with passwords or OAUTHBEARER; or set barnabas.http.users.file"
+        )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 import socket
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -13,13 +12,16 @@ from urllib.parse import urlsplit
 import trio
 from starlette.datastructures import Headers, MutableHeaders
 from starlette.exceptions import HTTPException
+from starlette.requests import Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from barnabas.net.addresses import is_loopback
 from barnabas.runtime.http.node_pages import health_pages
 from barnabas.runtime.monitoring.metrics import Histogram, Metrics
-from barnabas.service.web.settings import HOSTS, WebSettings
+from barnabas.service.access.permissions import AccessError
+from barnabas.service.access.policy import Hosts
+from barnabas.service.web.settings import WebSettings
 
 HEADERS: Final = {
     "content-security-policy": (
@@ -47,10 +49,10 @@ class Guards:
         self._app: Final = app
         self._settings: Final = settings
         self._metrics: Final = metrics
-        names = {"localhost", settings.host, urlsplit(settings.public_url).hostname, *settings.allowed_hosts}
+        names = {settings.host, urlsplit(settings.public_url).hostname, *settings.allowed_hosts}
         if not is_loopback(settings.host):
             names.add(socket.gethostname())
-        self._hosts: Final = {name.lower() for name in names if name}
+        self._hosts: Final = Hosts(names)
         self._statuses: Final[Counter[tuple[str, ...]]] = Counter()
         self._durations: Final = Histogram()
         metrics.counter("barnabas_web_requests", "HTTP requests, by status.", lambda: self._statuses, ["status"])
@@ -95,8 +97,10 @@ class Guards:
             if health.status == 200:
                 return PlainTextResponse("ok\n")
             return Response(health.body, health.status, media_type="application/json")
-        if not self._is_ours(headers.get("host", "")):
-            return self._refusal(421, f"This server does not know that host name. Add it to {HOSTS}.")
+        try:
+            self._hosts.check(headers.get("host", ""))
+        except AccessError as error:
+            return self._refusal(error.status, str(error))
         length = headers.get("content-length", "")
         if most is not None and length.isdecimal() and (len(length) > 18 or int(length) > most):
             return self._refusal(413, _too_large(most))
@@ -109,13 +113,9 @@ class Guards:
             return JSONResponse({"@type": "generic_error", "error_code": status * 100, "message": message}, status)
         return PlainTextResponse(f"{message}\n", status)
 
-    def _is_ours(self, header: str) -> bool:
-        """Another site can point its own name at our address, and read our pages as its own. It cannot with an IP."""
-        try:
-            host = urlsplit(f"//{header}").hostname or ""
-            return "*" in self._hosts or host in self._hosts or ipaddress.ip_address(host) is not None
-        except ValueError:
-            return False
+
+def peer_of(request: Request) -> str:
+    return request.client.host if request.client else ""
 
 
 def _too_large(most: int) -> str:

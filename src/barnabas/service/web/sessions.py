@@ -1,4 +1,4 @@
-"""Sessions of browsers, their tokens against forged requests, and a limit on guessing passwords. No I/O, no clock."""
+"""Sessions of browsers, and their tokens against forged requests. No I/O, no clock."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import hmac
 import re
 import secrets
 from collections import OrderedDict
-from collections.abc import Hashable, Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final, Generic, TypeVar
 
@@ -77,34 +77,3 @@ class Sessions(Generic[T]):
 
     def is_form_token(self, token: str, sent: str) -> bool:
         return hmac.compare_digest(self.form_token(token).encode(), sent.encode(errors="replace"))
-
-
-class Guesses:
-    """Counts attempts to log in, by any keys, within a window of seconds.
-
-    An attempt counts before its password is checked, so that many at once cannot pass the limit.
-    """
-
-    def __init__(self, window: float, most_keys: int = 100_000) -> None:
-        self._window, self._most_keys = window, most_keys
-        self._counts: Final[OrderedDict[Hashable, tuple[float, int]]] = OrderedDict()
-
-    def attempt(self, limits: Mapping[Hashable, int], now: float) -> float:
-        """Count an attempt and return 0. If a key is at its limit, count nothing and return the seconds to wait."""
-        while self._counts and next(iter(self._counts.values()))[0] <= now:
-            self._counts.popitem(last=False)
-        if len(self._counts) >= self._most_keys:
-            return next(iter(self._counts.values()))[0] - now
-        found = {key: self._counts.get(key, (now + self._window, 0)) for key in limits}
-        if waits := [end - now for key, (end, count) in found.items() if count >= limits[key]]:
-            return max(waits)
-        for key, (end, count) in found.items():
-            self._counts[key] = (end, count + 1)
-        return 0
-
-    def take_back(self, limits: Mapping[Hashable, int]) -> None:
-        """The attempt was no wrong guess."""
-        for key in limits:
-            if key in self._counts:
-                end, count = self._counts[key]
-                self._counts[key] = (end, max(0, count - 1))

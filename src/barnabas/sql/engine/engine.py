@@ -18,6 +18,10 @@ from barnabas.client.cluster import Cluster
 from barnabas.protocol.acls import AclOperation
 from barnabas.runtime.environment import in_thread
 from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.service.access.audit import audit
+from barnabas.service.access.callers import Caller
+from barnabas.service.access.credentials import Credentials
+from barnabas.service.access.gate import Gate
 from barnabas.sql.catalog import Catalog
 from barnabas.sql.engine import monitoring
 from barnabas.sql.engine.commands.log import CommandLog
@@ -31,17 +35,18 @@ from barnabas.sql.engine.processing_log import ProcessingLog
 from barnabas.sql.engine.progress import wait_for_input
 from barnabas.sql.engine.refusals import translated
 from barnabas.sql.engine.results import Entity, Rows
-from barnabas.sql.engine.session import Session, User
+from barnabas.sql.engine.session import Session
 from barnabas.sql.engine.settings import FUNCTION_LIMITS, WAITS_FOR_INPUT, EngineSettings, Properties
 from barnabas.sql.engine.sizes import split_within
 from barnabas.sql.engine.statements import changes
+from barnabas.sql.engine.statements.auditing import audit_statement
 from barnabas.sql.engine.statements.dispatch import Script
 from barnabas.sql.engine.statements.inserts import RawProducer, Target, open_target
 from barnabas.sql.engine.transient.printing import open_print
 from barnabas.sql.engine.transient.pull import Lookup, Pull, Reader, Templates
 from barnabas.sql.engine.transient.push import open_push
 from barnabas.sql.engine.transient.routing import Routing
-from barnabas.sql.engine.users import Link, Users
+from barnabas.sql.engine.users import Link, Users, brokers_of
 from barnabas.sql.engine.visibility import plan_for
 from barnabas.sql.errors import SqlError
 from barnabas.sql.functions import LIMITS
@@ -92,10 +97,10 @@ class Engine:
 
     # Statements
 
-    async def log_in(self, name: str, password: str) -> User:
+    async def log_in(self, name: str, password: str) -> Caller:
         """Have the cluster check a Kafka login."""
         with translated():
-            return await self.context.users.log_in(name, password)
+            return await Gate("SQL", {}, brokers_of(self.settings)).verify(Credentials(name, password))
 
     async def execute(self, session: Session, text: str, into: list[Entity] | None = None) -> list[Entity]:
         """Run a script without SELECT and PRINT. After an error, `into` has the results of the statements before it."""
@@ -108,6 +113,7 @@ class Engine:
                     session.statement = piece.text
                     properties = self._properties(session)
                     statement, sql = await _for_text(partial(self._parse, piece, session, properties), piece.text)
+                    audit_statement(session, statement)
                     try:
                         result = await script.run(Request(self.context, session, link, properties, sql), statement)
                     except SqlError as error:
@@ -144,6 +150,7 @@ class Engine:
     @asynccontextmanager
     async def inserts(self, session: Session, target: str) -> AsyncIterator[Target]:
         """Write rows to a stream or table during the block."""
+        audit("sql", session.caller.name, "InsertStream", name=target[:1000])
         with translated():
             await self.context.commands.catch_up()
             async with self.context.users.acting_as(session.user) as link, _producer(link) as producer:
@@ -167,6 +174,7 @@ class Engine:
 
     async def terminate_cluster(self, session: Session, topics: Sequence[str] = ()) -> Entity:
         """End all persistent queries, and empty the catalog. `topics` are patterns for those of AS SELECT to delete."""
+        audit("sql", session.caller.name, "TerminateCluster")
         with translated():
             async with self.context.users.acting_as(session.user) as link:
                 request = Request(self.context, session, link, self._plain, "TERMINATE CLUSTER;")

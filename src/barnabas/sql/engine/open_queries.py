@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final, Literal, NamedTuple, TypeAlias
 
+from barnabas.service.access.callers import Caller
 from barnabas.sql.engine.refusals import forbidden, too_many
 from barnabas.sql.engine.results import Rows
-from barnabas.sql.engine.session import User
 from barnabas.sql.engine.settings import Properties
 
 Sort: TypeAlias = Literal["push", "pull"]
@@ -20,10 +20,10 @@ _LIMITS: Final = {"push": "ksql.max.concurrent.push.queries", "pull": "ksql.quer
 
 class Listed(NamedTuple):
     rows: Rows
-    user: User | None
+    user: Caller | None
     sql: str
 
-    def belongs_to(self, user: User | None) -> bool:
+    def belongs_to(self, user: Caller | None) -> bool:
         return user is None or (self.user is not None and self.user.name == user.name)
 
 
@@ -50,14 +50,14 @@ class OpenQueries:
             self.open[sort] -= 1
 
     @contextmanager
-    def listing(self, rows: Rows, user: User | None, sql: str) -> Iterator[None]:
+    def listing(self, rows: Rows, user: Caller | None, sql: str) -> Iterator[None]:
         self.listed[rows.id] = Listed(rows, user, sql)
         try:
             yield
         finally:
             del self.listed[rows.id]
 
-    def close(self, user: User | None, id: str) -> bool:
+    def close(self, user: Caller | None, id: str) -> bool:
         """Returns whether there was such a query. Raises Refused if it is another user's."""
         listed = self.listed.get(id.upper())
         if listed is None:

@@ -13,6 +13,7 @@ from barnabas.client.errors import (
     ConfigurationError,
     SchemaRegistryError,
 )
+from barnabas.service.access.permissions import AccessError
 from barnabas.sql.errors import SqlError
 from barnabas.streams.errors import QueryError, StateUnavailable, StreamsError, TopologyError
 
@@ -27,8 +28,8 @@ class Refused(Exception):
         self.message: Final = message
 
 
-def unauthenticated(message: str) -> Refused:
-    return Refused(401, 40100, message)
+def of_access(error: AccessError) -> Refused:
+    return forbidden(str(error)) if error.status == 403 else Refused(error.status, error.status * 100, str(error))
 
 
 def forbidden(message: str) -> Refused:
@@ -48,6 +49,8 @@ def translated() -> Iterator[None]:
     """Turns the errors of clients and of streams into SqlError and Refused."""
     try:
         yield
+    except AccessError as error:
+        raise of_access(error) from error
     except ClientError as error:
         raise _of_client(error) from error
     except StateUnavailable as error:

@@ -180,7 +180,7 @@ SETTINGS: Final = {
     "ksql.hidden.topics": Setting(_INTERNAL_TOPICS, _patterns, "The topics that only SHOW ALL TOPICS lists."),
     "ksql.readonly.topics": Setting(_INTERNAL_TOPICS, _patterns, "The topics that no statement may write or delete."),
     "ksql.authorization.cache.expiry.time.secs": Setting(
-        "30", _number(0), "How long a login is trusted, and a user's permission for pull queries."
+        "30", _number(0), "How long a login and its permissions are trusted. More than 5 counts as 5."
     ),
     "ksql.logging.processing.topic.name": Setting(
         "", _TOPIC_PART, "The processing log's topic. By default the service's id and `ksql_processing_log`."

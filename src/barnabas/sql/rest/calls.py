@@ -11,8 +11,9 @@ from starlette.requests import Request
 from starlette.types import Send
 
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.permissions import AccessError
 from barnabas.sql.engine.engine import Engine
-from barnabas.sql.engine.refusals import Refused
+from barnabas.sql.engine.refusals import Refused, of_access
 from barnabas.sql.engine.session import Session
 from barnabas.sql.errors import SqlError
 from barnabas.sql.rest.values import encode
@@ -75,7 +76,7 @@ class Reply:
 
     async def _start(self, status: int, headers: Mapping[str, str]) -> None:
         self.has_begun = True
-        raw = [(name.encode(), value.encode()) for name, value in headers.items()]
+        raw = [(name.lower().encode(), value.encode()) for name, value in headers.items()]
         await self._send({"type": "http.response.start", "status": status, "headers": raw})
 
 
@@ -140,6 +141,8 @@ def failure_of(error: Exception, statement: str = "") -> tuple[int, dict[str, An
     match error:
         case SqlError():
             status, code, message = 400, BAD_STATEMENT, str(error)
+        case AccessError():
+            return failure_of(of_access(error), statement)
         case Refused():
             status, code, message = error.status, error.code, error.message
         case HTTPException():

@@ -9,6 +9,8 @@ from typing import Any, Final
 import msgspec
 from starlette.requests import ClientDisconnect
 
+from barnabas.service.access.gate import while_allowed
+from barnabas.service.access.permissions import AccessError
 from barnabas.sql.engine.refusals import Refused
 from barnabas.sql.errors import SqlError
 from barnabas.sql.rest.calls import DELIMITED, JSON, Call, Handler, bad_request, decoded, failure_of, texts
@@ -74,10 +76,11 @@ async def _insert(call: Call) -> None:
     async with call.engine.inserts(call.session, opening.target) as target:
         await call.reply.begin(JSON if in_array else DELIMITED)
         try:
-            while lines := lines or await reader.read():
-                await acknowledge(await _outcomes(lines, target.insert))
-                lines = []
-        except (SqlError, Refused) as error:
+            async with while_allowed(call.session.caller):
+                while lines := lines or await reader.read():
+                    await acknowledge(await _outcomes(lines, target.insert))
+                    lines = []
+        except (SqlError, Refused, AccessError) as error:
             await acknowledge([failure_of(error)[1]])
     await call.reply.end((b"]" if count else b"[]") if in_array else b"")
 

@@ -9,6 +9,8 @@ import msgspec
 import trio
 
 from barnabas.client.background import Background
+from barnabas.service.access.gate import while_allowed
+from barnabas.service.access.permissions import AccessError
 from barnabas.sql.engine.refusals import Refused
 from barnabas.sql.engine.results import Rows
 from barnabas.sql.errors import SqlError
@@ -85,10 +87,11 @@ async def _stream(call: Call, kind: str, rows: Rows, layout: Layout, first: list
         nursery.start_soon(watch)
         with writing:
             try:
-                await write(first)
-                async for batch in rows:
-                    await write(layout.batch(batch))
-            except (SqlError, Refused) as error:
+                async with while_allowed(call.session.caller):
+                    await write(first)
+                    async for batch in rows:
+                        await write(layout.batch(batch))
+            except (SqlError, Refused, AccessError) as error:
                 return failure_of(error)[1]
     return None
 

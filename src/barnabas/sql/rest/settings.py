@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from barnabas.registry.rest.login import User, users_of_setting
+from barnabas.service.access.users_file import User, users_of_setting
 from barnabas.service.web import settings as web
 
 METHOD: Final = "authentication.method"

@@ -14,8 +14,8 @@ from barnabas.client.errors import AuthenticationFailed, ConfigurationError, NoR
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import Compatibility, Reference, Schema, SchemaVersion
 from barnabas.net.memory import MemoryNetwork
-from barnabas.registry.rest.login import read_users, with_login
 from barnabas.runtime.http.server import Answer, HttpRequest, json_answer, text_answer
+from barnabas.service.access.users_file import read_users, with_login
 from tests.support.registry.registry_server import REGISTRY, registry_handler, serving
 
 ITEM = Schema('{"type":"record","name":"Item","fields":[]}')

@@ -11,7 +11,6 @@ from barnabas.protocol.acls import AclOperation
 from barnabas.sql.engine.context import Request
 from barnabas.sql.engine.results import Entity, entity, warning
 from barnabas.sql.engine.statements.sources import describe_sources
-from barnabas.sql.engine.users import without_login
 from barnabas.sql.errors import SqlError
 from barnabas.sql.language.statements import CreateConnector, DropConnector
 
@@ -93,6 +92,6 @@ async def _client(request: Request, needed: AclOperation) -> ConnectClient:
     if given is None:
         raise SqlError("This needs a Connect worker. Set ksql.connect.url.")
     arguments = dict(given)
-    if user is not None and (arguments.get("login") or "@" in arguments["url"]):
-        arguments |= {"url": without_login(arguments["url"]), "login": f"{user.name}:{user.password}"}
+    if user and user.credentials and (arguments.get("login") or "@" in arguments["url"]):
+        arguments |= {"url": ConnectClient(**given).url, **user.credentials.for_api()}
     return ConnectClient(**arguments)

@@ -1,20 +1,16 @@
-"""HTTP basic authentication. One file lists the users, and another their permissions."""
+"""A file of users, who log in instead of Kafka's and have the service's own rights."""
 
 from __future__ import annotations
 
-import base64
-import json
 import re
-from collections.abc import Container, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from barnabas.client.text_files import UnreadableText, read_text
-from barnabas.registry.permissions import EVERYBODY, Rule, read_rule
-from barnabas.registry.rest.passwords import Password, is_plain, parse_password
-from barnabas.runtime.http.server import Answer, Handler, HttpRequest
-from barnabas.runtime.settings.properties import parse_properties, read_properties
+from barnabas.runtime.settings.properties import parse_properties
+from barnabas.service.access.passwords import Password, is_plain, parse_password
 
 _KEPT_COMMA: Final = "\udfff"
 """Stands for an escaped comma while the file is parsed. No decoded text has a lone surrogate."""
@@ -65,59 +61,6 @@ def read_users(path: Path | str) -> dict[str, User]:
 def _restored(text: str) -> str:
     """With its commas, and with each pair of escaped surrogates as one character."""
     return text.replace(_KEPT_COMMA, ",").strip().encode("utf-16", "surrogatepass").decode("utf-16")
-
-
-def read_permissions(path: Path | str, users: Container[str]) -> list[Rule]:
-    """Read the rules from a file with lines such as `anna: read,write orders-*`.
-
-    Raises ValueError for an invalid line, and OSError if the file cannot be read.
-    """
-    properties, malformed = read_properties(path)
-    if malformed:
-        raise ValueError(f"line {malformed[0].line}: {malformed[0].reason}")
-    rules = []
-    for entry in properties:
-        try:
-            if entry.name != EVERYBODY and entry.name not in users:
-                raise ValueError(f"there is no user {entry.name!r}")
-            rules.append(read_rule(entry.name, entry.value))
-        except ValueError as error:
-            raise ValueError(f"line {entry.line}: {error}") from None
-    return rules
-
-
-async def without_role(request: HttpRequest) -> Answer:
-    """The answer to a user who has none of `authentication.roles`."""
-    return Answer(403, "application/json", json.dumps({"error_code": 403, "message": "Forbidden"}).encode())
-
-
-def with_login(pages: Mapping[str, Handler], users: Mapping[str, User]) -> Handler:
-    """Route each known user to that user's own handler. All other requests get 401."""
-    refusal = json.dumps({"error_code": 401, "message": "Unauthorized"}).encode()
-    challenge = (("WWW-Authenticate", 'Basic realm="schema registry"'),)
-
-    async def guarded(request: HttpRequest) -> Answer:
-        user = known_user(request.header("authorization") or "", users)
-        if user is not None:
-            return await pages[user](request)
-        return Answer(401, "application/json", refusal, challenge)
-
-    return guarded
-
-
-def known_user(header: str, users: Mapping[str, User]) -> str | None:
-    """The user of an Authorization header, if the password is right."""
-    scheme, _, given = header.partition(" ")
-    try:
-        login = base64.b64decode(given.strip(), validate=True)
-    except ValueError:
-        return None
-    try:
-        text = login.decode()
-    except UnicodeDecodeError:
-        text = login.decode("latin-1")  # as Python's requests sends it
-    name, _, password = text.partition(":")
-    return name if has_password(users, name, password) and scheme.lower() == "basic" else None
 
 
 def has_password(users: Mapping[str, User], name: str, password: str) -> bool:
