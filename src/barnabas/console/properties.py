@@ -16,6 +16,8 @@ from barnabas.client.security import security_of
 from barnabas.connect.client import ConnectClient
 from barnabas.console.settings import ClusterSettings, ConsoleSettings, name_for
 from barnabas.runtime.settings.settings import SettingsError, unknown_setting
+from barnabas.service.access.credentials import Credentials
+from barnabas.service.access.policy import takes_kafka_users
 from barnabas.service.access.users_file import users_of_setting
 from barnabas.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary
 from barnabas.service.web import settings as web
@@ -42,7 +44,7 @@ DEFAULTS: Final[Mapping[str, str]] = {
     NAME: "",
     "barnabas.console.session.idle.ms": "3600000",
     "barnabas.console.session.max.ms": "43200000",
-    "barnabas.console.login.check.ms": "60000",
+    "barnabas.console.login.check.ms": "5000",
     "barnabas.console.max.users": "50",
     "barnabas.console.max.jobs": "8",
     "barnabas.console.max.streams": "32",
@@ -52,7 +54,7 @@ DEFAULTS: Final[Mapping[str, str]] = {
 }
 _OF_CLUSTER: Final = (BOOTSTRAP, _REGISTRY, _CONNECT, _SQL, _SOURCE, _USER)
 _SECURITY: Final = ("kafka.security.", "kafka.sasl.", "kafka.ssl.", "schema.registry.ssl.", "connect.ssl.", "sql.ssl.")
-_WITH_PASSWORDS: Final = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
+_MECHANISMS: Final = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
 
 
 def _has(name: str) -> bool:
@@ -67,7 +69,7 @@ def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] 
     """`clusters` are those that the command's options name. Raises SettingsError with every mistake."""
     reader = web.Reader({**DEFAULTS, **given})
     reader.mistakes.extend(unknown_setting(name, VOCABULARY.names) for name in given if not _has(name))
-    listener, login = web.read_web_settings(reader), reader.flag(LOGIN)
+    listener, login = web.read_web_settings(reader), _has_kafka_login(reader, given, clusters)
     if not listener.encrypts and (needless := [name for name in given if name.startswith("ssl.")]):
         reader.mistakes.append(f"{needless[0]} is for the console's own listener, which must then begin with https://")
     try:
@@ -101,6 +103,13 @@ def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] 
     if reader.mistakes:
         raise SettingsError(reader.mistakes)
     return settings
+
+
+def _has_kafka_login(reader: web.Reader, given: Mapping[str, str], named: Sequence[ClusterSettings]) -> bool:
+    if reader.text(LOGIN).lower() != "auto":
+        return reader.flag(LOGIN)
+    protocols = [given.get("kafka.security.protocol", ""), *(it.security.get("security_protocol", "") for it in named)]
+    return not reader.text(USERS) and any(takes_kafka_users("AUTO", each, has_file=False) for each in protocols)
 
 
 def _clusters(given: Mapping[str, str], named: Sequence[ClusterSettings], name: str) -> Sequence[ClusterSettings]:
@@ -164,12 +173,12 @@ def _checked(cluster: ClusterSettings, *, login: bool) -> ClusterSettings:
     if not login:
         security_of(security)
         return cluster
-    if security.get("sasl_mechanism") not in _WITH_PASSWORDS:
+    if security.get("sasl_mechanism") not in _MECHANISMS:
         raise ValueError(
             f"users cannot log in to {cluster.name}: its client settings need security.protocol=SASL_SSL or "
-            f"SASL_PLAINTEXT, and a sasl.mechanism of {', '.join(_WITH_PASSWORDS)}"
+            f"SASL_PLAINTEXT, and a sasl.mechanism of {', '.join(_MECHANISMS)}"
         )
-    security |= {"sasl_username": "nobody", "sasl_password": ""}
+    security = Credentials("nobody", "", is_token=security["sasl_mechanism"] == "OAUTHBEARER").for_kafka(security)
     security_of(security)
     if registry is not None and "basic_auth_user_info" in registry:
         registry["basic_auth_user_info"] = ":"

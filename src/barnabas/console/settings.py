@@ -50,7 +50,7 @@ class ConsoleSettings:
     """The topics whose records nobody sees. `*` stands for any text."""
     session_idle: float = 3600.0
     session_lifetime: float = 12 * 3600.0
-    login_check: float = 60.0
+    login_check: float = 5.0
     """How often a user's password is tried again, to notice that it was revoked."""
     max_users: int = 50
     """The most pairs of a user and a cluster at a time. Each has its own connections and its own sweep."""

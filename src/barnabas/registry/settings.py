@@ -11,6 +11,7 @@ from barnabas.client.authentication.jaas_file import JAAS_FILE, jaas_section
 from barnabas.net.addresses import parse_host_port
 from barnabas.registry.compatibility import LEVELS
 from barnabas.runtime.settings.settings import unknown_setting
+from barnabas.service.access.policy import takes_kafka_users
 from barnabas.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary
 
 STORE: Final = "kafkastore."
@@ -29,6 +30,9 @@ _DEFAULTS: Final[Mapping[str, str]] = {
     "barnabas.http.max.connections": "1000",
     "barnabas.http.users.file": "",
     "barnabas.http.permissions.file": "",
+    "barnabas.http.allowed.hosts": "",
+    "access.control.allow.origin": "",
+    "access.control.allow.methods": "GET,POST,HEAD",
     "authentication.method": "NONE",
     "authentication.realm": "",
     "authentication.roles": "*",
@@ -71,6 +75,11 @@ class RegistrySettings:
     """How many long schemas are parsed or compared at the same time."""
     roles: frozenset[str] | None = None
     """A user needs one of these roles. None: roles have no meaning."""
+    has_kafka_login: bool = False
+    allowed_hosts: tuple[str, ...] = ()
+    origins: tuple[str, ...] = ()
+    """The web pages that may make changes, with these methods."""
+    methods: tuple[str, ...] = ()
 
 
 def read_settings(given: Mapping[str, str]) -> RegistrySettings:
@@ -87,6 +96,9 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
             mistakes.append(f"{name}: {found[name]!r} is not an integer of at least {least}")
         return value
 
+    def texts(name: str) -> tuple[str, ...]:
+        return tuple(each.strip() for each in found[name].split(",") if each.strip())
+
     bootstrap = ",".join(each.rpartition("://")[2].strip() for each in found[f"{STORE}bootstrap.servers"].split(","))
     if not bootstrap:
         mistakes.append(f"{STORE}bootstrap.servers is required and is not set")
@@ -99,8 +111,10 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
         mistakes.append(f"listeners: {found['listeners']!r} is not one address such as {_DEFAULTS['listeners']}")
     try:
         users_file = _users_file(given)
+        protocol = given.get(f"{STORE}security.protocol", "")
+        has_kafka_login = takes_kafka_users(found["authentication.method"], protocol, has_file=bool(users_file))
     except ValueError as error:
-        users_file = ""
+        users_file, has_kafka_login = "", False
         mistakes.append(str(error))
     roles = frozenset(role.strip() for role in found["authentication.roles"].split(","))
     schemes = {each.strip().rpartition("://")[0].upper() for each in found[f"{STORE}bootstrap.servers"].split(",")}
@@ -127,6 +141,10 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
         found["barnabas.http.permissions.file"],
         number("barnabas.schema.threads", 1),
         roles=roles if "authentication.roles" in given else None,
+        has_kafka_login=has_kafka_login,
+        allowed_hosts=texts("barnabas.http.allowed.hosts"),
+        origins=texts("access.control.allow.origin"),
+        methods=tuple(each.upper() for each in texts("access.control.allow.methods")),
     )
     if mistakes:
         raise ValueError("\n".join(mistakes))
@@ -134,16 +152,14 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
 
 
 def _users_file(given: Mapping[str, str]) -> str:
-    """Our own setting, or the file that Confluent's settings name through a JAAS file. Empty if there is no login."""
+    """Our own setting, or the file that Confluent's settings name through a JAAS file. Empty if there is none."""
     own, realm = given.get("barnabas.http.users.file", ""), given.get("authentication.realm", "").strip()
     method = given.get("authentication.method", "BASIC" if own else "NONE").strip().upper()
-    if method not in ("BASIC", "NONE"):
-        raise ValueError(f"authentication.method: {method} is neither BASIC nor NONE")
     if method == "NONE":
         if own or realm or "authentication.roles" in given:
             raise ValueError("authentication.method must be BASIC, or the registry would let everyone in")
         return ""
-    if own:
+    if own or not (realm or "authentication.roles" in given):
         return own
     section = jaas_section(realm)
     if section is None:

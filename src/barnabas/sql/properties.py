@@ -14,6 +14,7 @@ from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.security import SecuritySettings, security_of
 from barnabas.connect.client import ConnectClient
 from barnabas.runtime.settings.settings import Settings, SettingsError, unknown_setting
+from barnabas.service.access.credentials import check_kafka_login
 from barnabas.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary, process_settings
 from barnabas.sql.engine import settings as engine
 from barnabas.sql.rest import settings as rest
@@ -47,7 +48,6 @@ REFUSED: Final[Mapping[str, str]] = {
     "ksql.streams.num.stream.threads": "a server has one thread; start more servers with the same ksql.service.id",
     "metric.reporters": "Java's reporters cannot run here, and /metrics has the figures",
 }
-_WITH_PASSWORDS: Final = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,11 +104,8 @@ def _connections(
     values = {name: given.get(name, default) for name, (default, _) in CONNECTIONS.items()}
     parse_bootstrap(values[_BOOTSTRAP])
     security = _security(given, api) if security is None else security
-    if api.has_kafka_login and security.get("sasl_mechanism") not in _WITH_PASSWORDS:
-        raise ValueError(
-            f"{rest.METHOD}: users log in with their Kafka passwords, so the server needs security.protocol=SASL_SSL "
-            f"or SASL_PLAINTEXT, and a sasl.mechanism of {', '.join(_WITH_PASSWORDS)}; or set {rest.USERS}"
-        )
+    if api.has_kafka_login:
+        check_kafka_login(security)
     for prefix in (_REGISTRY, _CONNECT):
         if not values[f"{prefix}url"] and (
             needless := [name for name in given if name.startswith(prefix) and given[name]]

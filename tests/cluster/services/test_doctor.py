@@ -63,6 +63,11 @@ def test_each_service_has_a_line(bootstrap, urls, monkeypatch):
     assert dict(re.findall(r"^(\w+) at (\S+): ready", text, re.M)) == urls
 
 
+def test_a_file_of_users_is_noted(bootstrap, urls):
+    noted = [each["entity"] for each in doctor(bootstrap, **urls)["findings"] if each["check"] == "service-users-file"]
+    assert noted == [f"registry at {urls['registry']}"]
+
+
 def test_a_missing_login_a_wrong_address_and_a_closed_port(bootstrap, urls):
     with claimed(1, 1) as port:
         report = doctor(bootstrap, registry=urls["registry"], sql=urls["connect"], console=f"http://127.0.0.1:{port}")

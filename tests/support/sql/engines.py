@@ -28,7 +28,7 @@ class Sql:
 
     def __init__(self, engine, user=None):
         self.engine = engine
-        self.session = Session(user)
+        self.session = Session(user) if user else Session()
 
     async def run(self, text):
         """The result of the last statement that has one."""

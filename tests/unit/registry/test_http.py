@@ -13,9 +13,11 @@ import pytest
 
 from barnabas.registry.formats.library import Library
 from barnabas.registry.rest.api import Api
+from barnabas.registry.rest.front import guarded
 from barnabas.registry.rest.http import handler
+from barnabas.registry.settings import RegistrySettings
 from barnabas.runtime.http.server import Handler, HttpError, HttpRequest
-from barnabas.service.access.users_file import read_users, with_login
+from barnabas.service.access.users_file import read_users
 from tests.support.registry import memory_registry
 from tests.support.registry.memory_registry import MemoryLog
 
@@ -54,13 +56,12 @@ def login(text: str, scheme: str = "Basic") -> Mapping[str, str]:
 
 async def test_only_known_users_are_let_in(registry: Handler, tmp_path: Path) -> None:
     (tmp_path / "users").write_text("anna: se:cret,admin\nbob: b\n")
-    users = read_users(tmp_path / "users")
-    guarded = with_login(dict.fromkeys(users, registry), users)
+    pages = guarded(lambda *_: registry, RegistrySettings("", users_file=str(tmp_path / "users")))
     for known in (login("anna:se:cret"), login("bob:b", "basic")):
-        assert await ask(guarded, "GET", "/subjects", **known) == (200, [])
+        assert await ask(pages, "GET", "/subjects", **known) == (200, [])
     wrong = [login("anna:b"), login("carl:"), login("bob:"), login("bob:b", "Bearer"), {"Authorization": "Basic %"}, {}]
     for unknown in wrong:
-        assert (await ask(guarded, "GET", "/subjects", **unknown))[0] == 401
+        assert (await ask(pages, "GET", "/subjects", **unknown))[0] == 401
 
 
 @pytest.mark.parametrize("text", ["", "anna\n", "anna: ,admin\n"])

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from barnabas.registry.permissions import EVERYTHING, Operation, Rights, read_rule, rights_of
+from barnabas.registry.rest.front import read_permissions
 from barnabas.registry.rest.routes import ROUTES, find_route
 from barnabas.registry.subjects import Subject
-from barnabas.service.access.users_file import read_permissions
 from tests.support.registry.memory_registry import MemoryRegistry
 
 INT, LONG, TEXT = ({"schema": f'"{name}"'} for name in ("int", "long", "string"))

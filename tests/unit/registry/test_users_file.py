@@ -5,7 +5,8 @@ import base64
 import pytest
 
 from barnabas.registry.settings import read_settings
-from barnabas.service.access.users_file import known_user, read_users
+from barnabas.service.access.credentials import Credentials
+from barnabas.service.access.users_file import has_password, read_users
 from barnabas.service.sources import provided
 
 STORE = {"kafkastore.bootstrap.servers": "a:1"}
@@ -17,7 +18,8 @@ def users_of(tmp_path, line):
 
 
 def logs_in(users, login, encoding="utf-8"):
-    return known_user(f"Basic {base64.b64encode(login.encode(encoding)).decode()}", users) is not None
+    sent = Credentials.of_header(f"Basic {base64.b64encode(login.encode(encoding)).decode()}")
+    return sent is not None and has_password(users, sent.name, sent.secret)
 
 
 # The hashes and the OBF texts are Jetty's own output.
@@ -51,7 +53,7 @@ def test_both_encodings_of_a_login(tmp_path):
     users = users_of(tmp_path, "anna=größe")
     assert logs_in(users, "anna:größe")
     assert logs_in(users, "anna:größe", "latin-1")
-    assert known_user("Basic ä", users) is None
+    assert Credentials.of_header("Basic ä") is None
 
 
 @pytest.mark.parametrize(
@@ -77,7 +79,7 @@ def test_confluents_settings_name_the_file(tmp_path, monkeypatch):
         ("authentication.realm", "Ldap", "must have one PropertyFileLoginModule"),
         ("authentication.realm", "Other", "needs barnabas.http.users.file"),
         ("authentication.method", "NONE", "would let everyone in"),
-        ("authentication.method", "BEARER", "neither BASIC nor NONE"),
+        ("authentication.method", "BEARER", "none of NONE, BASIC"),
         ("kafkastore.bootstrap.servers", "SSL://a:1", "set kafkastore.security.protocol=SSL"),
     ):
         with pytest.raises(ValueError, match=complaint):

@@ -9,9 +9,11 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from barnabas.net.addresses import host_port_text
+from barnabas.service.access.policy import takes_kafka_users
 from barnabas.service.access.users_file import User, users_of_setting
 from barnabas.service.web import settings as web
 
+METHOD: Final = "authentication.method"
 USERS: Final = "barnabas.http.users.file"
 ORIGINS: Final = "access.control.allow.origin"
 DEFAULTS: Final[Mapping[str, str]] = {
@@ -20,6 +22,7 @@ DEFAULTS: Final[Mapping[str, str]] = {
     "rest.advertised.port": "",
     ORIGINS: "",
     "access.control.allow.methods": "",
+    METHOD: "NONE",
     USERS: "",
     **web.DEFAULTS,
 }
@@ -35,6 +38,7 @@ class RestSettings:
     methods: tuple[str, ...] = ()
     advertised_host: str = ""
     advertised_port: int = 0
+    has_kafka_login: bool = False
 
     def worker_id(self, url: str) -> str:
         """The worker's name in statuses, from the URL on which it listens."""
@@ -47,12 +51,18 @@ def read_rest_settings(given: Mapping[str, str], mistakes: list[str]) -> RestSet
     reader = web.Reader({**DEFAULTS, **given})
     listener, host = web.read_web_settings(reader), reader.text("rest.advertised.host.name")
     users = users_of_setting(reader.text(USERS), reader.mistakes)
+    has_file, has_kafka_login = bool(reader.text(USERS)), False
     try:
-        listener.check_exposure(has_login=bool(reader.text(USERS)), how_to_log_in=f"set {USERS}")
+        has_kafka_login = takes_kafka_users(reader.text(METHOD), given.get("security.protocol", ""), has_file=has_file)
+    except ValueError as error:
+        reader.mistakes.append(str(error))
+    has_login = has_file or has_kafka_login
+    try:
+        listener.check_exposure(has_login=has_login, how_to_log_in=f"set {METHOD}=BASIC, set {USERS}")
     except ValueError as error:
         reader.mistakes.append(f"listeners: {error}")
     # A page that points its own name at our address has no password for that name. So with a login, any name will do.
-    names = (*listener.allowed_hosts, host) if listener.allowed_hosts or not users else ("*",)
+    names = (*listener.allowed_hosts, host) if listener.allowed_hosts or not has_login else ("*",)
     settings = RestSettings(
         replace(listener, allowed_hosts=names),
         users,
@@ -60,6 +70,7 @@ def read_rest_settings(given: Mapping[str, str], mistakes: list[str]) -> RestSet
         reader.texts("access.control.allow.methods") or ("GET", "POST", "HEAD"),
         host,
         reader.number("rest.advertised.port") if reader.text("rest.advertised.port") else 0,
+        has_kafka_login,
     )
     mistakes += reader.mistakes
     return settings

@@ -24,6 +24,7 @@ from barnabas.console.frame.rendering import FILES
 from barnabas.console.frame.state import Console
 from barnabas.console.frame.visit import Visit
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.gate import FILE_USERS
 from barnabas.service.web.forms import read_form
 
 log = get_logger("barnabas.console")
@@ -43,7 +44,8 @@ def make_app(console: Console, areas: Sequence[Area]) -> Starlette:
 
     async def first_cluster(request: Request) -> Response:
         name = request.path_params.get("cluster", console.settings.clusters[0].name)
-        return RedirectResponse(f"{console.settings.web.prefix}/{segment(name)}/", 303)
+        headers = FILE_USERS if console.settings.clusters[0].users else None
+        return RedirectResponse(f"{console.settings.web.prefix}/{segment(name)}/", 303, headers)
 
     files = {path.name: path for path in (FILES / "static").iterdir() if path.suffix in _TYPES}
 

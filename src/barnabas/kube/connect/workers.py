@@ -32,6 +32,7 @@ from barnabas.kube.runtime.reconciler import APPLY, Context, Reconciler, Watch, 
 Connect: TypeAlias = Resource[ConnectSpec, ConnectStatus]
 API_USER: Final = "admin"
 _ADOPT: Final = f"{GROUP}/adopt"
+_LOGINS: Final = ("authentication.method", "AUTO")
 _PORT: Final = 8083
 _VOLUMES: Final = ("secret", "configMap", "emptyDir", "persistentVolumeClaim", "csi", "image")
 _UNUSED: Final = ("version", "jvmOptions", "jmxOptions", "metricsConfig", "logging")
@@ -51,7 +52,9 @@ def secret_of(connect: Key) -> str:
     return workloads.secret_name(f"{connect.name}-connect")
 
 
-def worker_settings(spec: ConnectSpec, credentials: Credentials) -> dict[str, str]:
+def worker_settings(spec: ConnectSpec, credentials: Credentials, stored: Object | None) -> dict[str, str]:
+    """`stored` is the workers' Secret. An upgrade of the operator opens no existing workers to Kafka's users."""
+    logins = dict([_LOGINS]) if stored is None or workloads.has_setting(stored, *_LOGINS) else {}
     fixed = {
         "group.id": spec.group_id,
         "config.storage.topic": spec.config_storage_topic,
@@ -64,7 +67,7 @@ def worker_settings(spec: ConnectSpec, credentials: Credentials) -> dict[str, st
         **workloads.PAGES,
         **credentials.properties(FOLDER),
     }
-    return merged(_DEFAULTS, spec.config, {name: value for name, value in fixed.items() if value is not None})
+    return merged(_DEFAULTS | logins, spec.config, {name: value for name, value in fixed.items() if value is not None})
 
 
 def _beside(context: Context, kafka: Object) -> list[Key]:
@@ -94,7 +97,7 @@ class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
             replicas=spec.replicas,
             arguments=["connect", "worker", "--override", "rest.advertised.host.name=$(POD_NAME)"],
             password=password,
-            settings=worker_settings(spec, credentials),
+            settings=worker_settings(spec, credentials, stored),
             files={**credentials.files, "users": f"{API_USER}: {password}\n"},
             other_secrets=[await secrets.read(name) for name in _secrets_in(spec.template)],
             resources=spec.resources,

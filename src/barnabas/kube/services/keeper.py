@@ -52,9 +52,9 @@ async def keep_services(context: Context, kafka: Kafka) -> list[Condition]:
 
 def choose_entrance(spec: Service, entrances: Sequence[Entrance]) -> Entrance:
     """Raises `Refused`."""
-    if isinstance(spec, SchemaRegistry) and spec.allow_anonymous == bool(spec.users_secret):
-        raise Refused("InvalidSpec", "give either usersSecret or allowAnonymous: true")
-    has_logins = not (spec.allow_anonymous or isinstance(spec, SchemaRegistry))
+    if isinstance(spec, SchemaRegistry) and spec.allow_anonymous and spec.users_secret:
+        raise Refused("InvalidSpec", "give usersSecret or allowAnonymous: true, and not both")
+    has_logins = programs.has_kafka_logins(spec)
     for login in (_PASSWORDS,) if has_logins else (_PASSWORDS, "tls", None):
         for entrance in entrances:
             if entrance.login == login and spec.listener in (None, entrance.name):
@@ -103,7 +103,8 @@ async def _keep(
         pod=spec.template.pod,
         container=spec.template.container,
     )
-    return Peer(site.url(site.hosts[0]), login), await workloads.keep_workload(context, kafka, workload)
+    peer = Peer(site.url(site.hosts[0]), login, programs.has_kafka_logins(spec))
+    return peer, await workloads.keep_workload(context, kafka, workload)
 
 
 async def _keep_user(context: Context, kafka: Kafka, name: str, spec: Service, entrance: Entrance) -> Credentials:

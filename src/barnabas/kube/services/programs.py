@@ -29,6 +29,7 @@ class Peer:
 
     url: str
     login: str | None = field(default=None, repr=False)
+    has_kafka_logins: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +52,10 @@ class Site:
         return f"{'https' if self.credentials.encrypts else 'http'}://{host}:{PORTS[self.role]}"
 
 
+def has_kafka_logins(spec: Service) -> bool:
+    return not (spec.allow_anonymous or (isinstance(spec, SchemaRegistry) and spec.users_secret))
+
+
 def settings_of(spec: Service, site: Site, files: Mapping[str, str]) -> dict[str, str]:
     """Raises `Refused`."""
     client = {"bootstrap.servers": site.bootstrap, **site.credentials.properties(FOLDER)}
@@ -67,11 +72,14 @@ def settings_of(spec: Service, site: Site, files: Mapping[str, str]) -> dict[str
         fixed |= {
             f"barnabas.http.{name}.file": f"{FOLDER}/{name}" for name in ("users", "permissions") if name in files
         }
+        fixed |= {"authentication.method": "BASIC"} if has_kafka_logins(spec) else {}
         return merged({}, spec.config, fixed | server | _prefixed("kafkastore.", client))
     defaults = {"barnabas.http.allowed.hosts": ",".join(site.hosts)}
     fixed["barnabas.http.allow.anonymous"] = str(spec.allow_anonymous).lower()
     registry = site.peers.get(REGISTRY)
     login = {"basic.auth.user.info": registry.login} if registry and registry.login else {}
+    if registry and registry.has_kafka_logins:
+        login = {"basic.auth.credentials.source": "SASL_INHERIT"}
     if isinstance(spec, Console):
         defaults["barnabas.console.cluster.name"] = site.cluster.name
         fixed["barnabas.console.login"] = str(not spec.allow_anonymous).lower()

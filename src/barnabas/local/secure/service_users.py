@@ -26,9 +26,12 @@ def login_of(role: str, admin: ClientAccess) -> ClientAccess:
     return replace(admin, username=user_of(role), password=file.read_text(encoding="ascii"))
 
 
-def admit(file: Path, logins: Sequence[ClientAccess]) -> None:
-    """Write these logins into a service's file of users. The lines of other users stay."""
+def login_settings(file: Path, logins: Sequence[ClientAccess]) -> dict[str, str]:
+    """Kafka's users log in, unless the service has a file of users. That gets these logins, beside its other lines."""
+    if not file.exists():
+        return {"authentication.method": "BASIC"}
     ours = {login.username.encode(): f"{login.username}: {login.password}".encode() for login in logins}
-    lines = file.read_bytes().splitlines() if file.exists() else []
+    lines = file.read_bytes().splitlines()
     others = [line for line in lines if re.split(rb"[:=\s]", line.lstrip())[0] not in ours]
     write_secret(file, b"\n".join([*ours.values(), *others, b""]))
+    return {"barnabas.http.users.file": str(file)}

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.local.secure.protection import NODE_FILE
-from barnabas.local.secure.service_users import admit, login_of
+from barnabas.local.secure.service_users import login_of, login_settings
 from barnabas.local.services.grants import OWN_TOPIC, Grant
 from barnabas.local.services.schema_registry import SchemaRegistry
 from barnabas.local.services.service import Program, Service, Site
@@ -42,7 +42,7 @@ class Connect(Service):
         if site.access is None:
             return settings
         users = site.security_directory / "connect.users"
-        admit(users, [site.access, login_of("sql", site.access)])
+        logins = login_settings(users, [site.access, login_of("sql", site.access)])
         login = login_of(self.role, site.access)
         if registry:
             settings["schema.registry.basic.auth.user.info"] = login.user_info
@@ -50,7 +50,7 @@ class Connect(Service):
         return settings | {
             "listeners.https.ssl.keystore.type": "PEM",
             "listeners.https.ssl.keystore.location": str(site.security_directory / NODE_FILE),
-            "barnabas.http.users.file": str(users),
+            **logins,
             **login.service_settings(),
         }
 

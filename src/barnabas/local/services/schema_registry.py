@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.local.secure.protection import AUTHORITY_FILE, NODE_FILE, write_secret
-from barnabas.local.secure.service_users import admit, login_of
+from barnabas.local.secure.service_users import login_of, login_settings
 from barnabas.local.services.grants import OWN_TOPIC, Grant
 from barnabas.local.services.service import Program, Service, Site
 
@@ -35,12 +35,14 @@ class SchemaRegistry(Service):
             return settings
         users = site.security_directory / "registry.users"
         brokers = login_of("broker", site.access)
-        admit(users, [site.access, brokers, login_of("connect", site.access), login_of("sql", site.access)])
+        logins = login_settings(
+            users, [site.access, brokers, login_of("connect", site.access), login_of("sql", site.access)]
+        )
         write_secret(site.security_directory / _BROKERS_LOGIN, f"basic.auth.user.info={brokers.user_info}\n")
         return settings | {
             "ssl.keystore.type": "PEM",
             "ssl.keystore.location": str(site.security_directory / NODE_FILE),
-            "barnabas.http.users.file": str(users),
+            **logins,
             **login_of(self.role, site.access).store_settings(),
         }
 

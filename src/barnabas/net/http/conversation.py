@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 import h11
@@ -33,6 +33,8 @@ class Response:
     reason: str
     body: bytes
     is_exact: bool
+    headers: tuple[tuple[bytes, bytes], ...] = field(default=(), compare=False, repr=False)
+    """The names are in lower case."""
 
 
 class Conversation:
@@ -84,4 +86,10 @@ class Conversation:
     def _response(self) -> Response:
         assert self._head is not None
         is_exact = b"content-length" in dict(self._head.headers) and not self._h11.trailing_data[0]
-        return Response(self._head.status_code, self._head.reason.decode("latin-1"), bytes(self._body), is_exact)
+        return Response(
+            self._head.status_code,
+            self._head.reason.decode("latin-1"),
+            bytes(self._body),
+            is_exact,
+            tuple(self._head.headers),
+        )

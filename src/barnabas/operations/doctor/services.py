@@ -66,6 +66,10 @@ class _Visit:
             if (answer := await self.ask("/health/ready")).status == 503:
                 lacks = self.read(answer, _Readiness, 503).missing or ["its start"]
                 raise _Trouble("unready", f"waits for {_line(listed(lacks))}", _READ_LOG)
+            if (b"barnabas-users", b"file") in (await self.ask("/", logs_in=False)).headers:
+                why = "its users have the service's own rights, whatever the cluster's ACLs say"
+                advice = "on a secure cluster, let Kafka's users log in instead; see docs/operate/services.md"
+                self.found(Severity.NOTE, "service-users-file", self.name, "has a file of users", why, advice)
             self.report.state = await check(self)
         except _Trouble as trouble:
             self.report.state = trouble.state
@@ -78,9 +82,13 @@ class _Visit:
     def found(self, severity: Severity, check: str, entity: str, problem: str, why: str, advice: str) -> None:
         self.report.findings.append(Finding(severity, check, entity, problem, why, advice))
 
-    async def ask(self, path: str, body: bytes = b"") -> Response:
+    async def ask(self, path: str, body: bytes = b"", *, logs_in: bool = True) -> Response:
         to, start = self._endpoint, _ROLES[self._role][0]
-        headers = [*to.headers, ("Accept", "application/json"), ("Content-Type", "application/json")]
+        headers = [
+            *(to.headers if logs_in else ()),
+            ("Accept", "application/json"),
+            ("Content-Type", "application/json"),
+        ]
         request = Request("POST" if body else "GET", to.path + path, headers, body, _MOST_BYTES)
         try:
             with trio.fail_after(self._patience), closing(await to.connect()) as transport:

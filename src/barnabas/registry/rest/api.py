@@ -140,8 +140,12 @@ class Api:
         return await self._log.write(decide)
 
     def _posted(self, call: Call, subject: Subject) -> Schema:
+        """The reasons against a schema quote the subject's earlier versions too."""
         schema = _schema(call, subject)
-        self._check_references(call, subject, schema)
+        if not call.caller.is_kafka_user:
+            return schema
+        for each in schema, *(version.schema for version in self._log.state.versions(subject)):
+            self._check_references(call, subject, each)
         return schema
 
     def _check_references(self, call: Call, subject: Subject, schema: Schema) -> None:
@@ -179,6 +183,8 @@ class Api:
 
     def _text(self, call: Call, found: SchemaVersion) -> str:
         """The schema's text in the format that the client asked for, if its type supports that format."""
+        if call.text("format") == "resolved":
+            self._check_references(call, found.subject, found.schema)
         return queries.text(self._log.state, self._library, found, call.text("format"))
 
     def _content(self, call: Call, found: SchemaVersion) -> dict[str, Json]:

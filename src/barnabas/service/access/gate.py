@@ -20,6 +20,8 @@ from barnabas.service.access.users_file import User, has_password
 
 log = get_logger("barnabas.access")
 
+FILE_USERS: Final = {"Barnabas-Users": "file"}
+"""This header tells `doctor` that a service has a file of users."""
 _WINDOW_SECONDS: Final = 300.0
 _CONFIRM_SECONDS: Final = 2.0
 
@@ -31,10 +33,10 @@ class Gate:
         self, realm: str, users: Mapping[str, User], authority: Authority | None = None, attempts: int = 10
     ) -> None:
         self._users, self._attempts = users, attempts
-        self._authority: Final = None if users else authority
+        self._authority: Final = authority
         self._challenge: Final = {"WWW-Authenticate": f'Basic realm="{realm}"'}
         if users:
-            self._challenge["Barnabas-Users"] = "file"  # for `doctor`
+            self._challenge.update(FILE_USERS)
         self._throttle: Final = LoginThrottle(_WINDOW_SECONDS)
         self._turns: Final = WeakValueDictionary[Credentials, trio.Lock]()
 
@@ -72,10 +74,11 @@ class Gate:
 
     async def verify(self, credentials: Credentials) -> Caller:
         """Without a limit on attempts, so only for credentials that were good before."""
-        if self._authority is not None:
-            await self._authority.granted(credentials)
-        elif credentials.is_token or not has_password(self._users, credentials.name, credentials.secret):
+        if self._users and not credentials.is_token and has_password(self._users, credentials.name, credentials.secret):
+            return Caller(credentials)
+        if self._authority is None:
             raise AccessError(401, "This server has refused this name and password.")
+        await self._authority.granted(credentials)
         return Caller(credentials, self._authority)
 
 

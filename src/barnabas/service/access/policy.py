@@ -51,6 +51,18 @@ def check_origin(method: str, origin: str | None, origins: Collection[str] = (),
         raise AccessError(403, f"A web page may make changes only if {settings} allow it.")
 
 
+def takes_kafka_users(method: str, protocol: str, *, has_file: bool) -> bool:
+    """From `authentication.method` and the service's own `security.protocol`. Raises ValueError."""
+    match method.strip().upper():
+        case "NONE":
+            return False
+        case "BASIC":
+            return not has_file
+        case "AUTO":
+            return protocol.strip().upper().startswith("SASL")
+    raise ValueError(f"authentication.method: {method!r} is none of NONE, BASIC and AUTO")
+
+
 def login_limits(peer: str, name: str, attempts: int) -> dict[Hashable, int]:
     """The limit of a user alone is the highest, so that strangers cannot easily lock a user out."""
     return {("both", peer, hash(name)): attempts, ("peer", peer): 10 * attempts, ("user", hash(name)): 20 * attempts}

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from barnabas.service.access.policy import takes_kafka_users
 from barnabas.service.access.users_file import User, users_of_setting
 from barnabas.service.web import settings as web
 
@@ -17,7 +18,7 @@ _IDLE: Final = "ksql.idle.connection.timeout.seconds"
 INSERTS: Final = "/inserts-stream"
 SETTINGS: Final[Mapping[str, tuple[str, str]]] = {
     "listeners": ("http://127.0.0.1:8088", "One address, for HTTP/1.1 and HTTP/2. With `https://` it has TLS."),
-    METHOD: ("NONE", "With `BASIC`, users log in with their Kafka names and passwords, and their own ACLs apply."),
+    METHOD: ("NONE", "With `BASIC` or `AUTO`, [Kafka's users log in](../operate/services.md#logins)."),
     "authentication.realm": ("SQL", "What a browser shows when it asks for a password."),
     USERS: ("", "A file with lines `name: password`. These users log in instead, and have the server's permissions."),
     ORIGINS: ("", "The web pages that may call the API from a browser, or `*`."),
@@ -58,13 +59,15 @@ class RestSettings:
 def read_rest_settings(given: Mapping[str, str], mistakes: list[str]) -> RestSettings:
     """Adds to `mistakes`."""
     reader = web.Reader({name: given.get(name, default) for name, (default, _) in SETTINGS.items()})
-    listener, method, realm = web.read_web_settings(reader), reader.text(METHOD), reader.text("authentication.realm")
-    if method.upper() not in ("NONE", "BASIC"):
-        reader.mistakes.append(f"{METHOD}: {method!r} is neither NONE nor BASIC")
+    listener, realm = web.read_web_settings(reader), reader.text("authentication.realm")
     if not (realm.isascii() and realm.isprintable()) or {'"', "\\"} & set(realm):
         reader.mistakes.append("authentication.realm: it may have only plain characters, and no quotes")
-    has_file = bool(reader.text(USERS))
-    has_login = has_file or method.upper() == "BASIC"
+    has_file, has_kafka_login = bool(reader.text(USERS)), False
+    try:
+        has_kafka_login = takes_kafka_users(reader.text(METHOD), given.get("security.protocol", ""), has_file=has_file)
+    except ValueError as error:
+        reader.mistakes.append(str(error))
+    has_login = has_file or has_kafka_login
     try:
         listener.check_exposure(has_login=has_login, how_to_log_in=f"set {METHOD}=BASIC")
     except ValueError as error:
@@ -80,7 +83,7 @@ def read_rest_settings(given: Mapping[str, str], mistakes: list[str]) -> RestSet
             endless_paths=(INSERTS,),
             refuses_in_json=True,
         ),
-        has_login and not has_file,
+        has_kafka_login,
         users_of_setting(reader.text(USERS), reader.mistakes),
         realm,
         reader.texts(ORIGINS),

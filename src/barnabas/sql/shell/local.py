@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager
 from typing import Final
 
+from barnabas.service.access.callers import NOBODY
 from barnabas.sql import client
 from barnabas.sql.engine.engine import Engine
 from barnabas.sql.engine.refusals import Refused
@@ -41,14 +42,14 @@ class LocalBackend:
         self, text: str, properties: Mapping[str, str], variables: Mapping[str, str]
     ) -> list[client.Entity]:
         with _as_from_a_server():
-            return await self._engine.execute(Session(None, dict(properties), dict(variables)), text)
+            return await self._engine.execute(Session(NOBODY, dict(properties), dict(variables)), text)
 
     @asynccontextmanager
     async def query(
         self, text: str, properties: Mapping[str, str], variables: Mapping[str, str]
     ) -> AsyncIterator[client.Rows]:
         with _as_from_a_server():
-            async with self._engine.query(Session(None, dict(properties), dict(variables)), text) as rows:
+            async with self._engine.query(Session(NOBODY, dict(properties), dict(variables)), text) as rows:
                 yield _Rows(rows)
 
 

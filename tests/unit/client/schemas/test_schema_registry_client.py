@@ -14,8 +14,9 @@ from barnabas.client.errors import AuthenticationFailed, ConfigurationError, NoR
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import Compatibility, Reference, Schema, SchemaVersion
 from barnabas.net.memory import MemoryNetwork
+from barnabas.registry.rest.front import guarded
+from barnabas.registry.settings import RegistrySettings
 from barnabas.runtime.http.server import Answer, HttpRequest, json_answer, text_answer
-from barnabas.service.access.users_file import read_users, with_login
 from tests.support.registry.registry_server import REGISTRY, registry_handler, serving
 
 ITEM = Schema('{"type":"record","name":"Item","fields":[]}')
@@ -76,8 +77,8 @@ async def test_a_refusal_has_the_codes_and_the_reason(network: MemoryNetwork) ->
 
 async def test_the_login(network: MemoryNetwork, tmp_path: Path) -> None:
     (tmp_path / "users").write_text("anna: se:cret\n")
-    users = read_users(tmp_path / "users")
-    async with serving(network, with_login(dict.fromkeys(users, registry_handler()), users)):
+    pages = registry_handler()
+    async with serving(network, guarded(lambda *_: pages, RegistrySettings("", users_file=str(tmp_path / "users")))):
         assert await client(network, basic_auth_user_info="anna:se:cret").subjects() == []
         by_address = client(network, "http://anna:se%3Acret@127.0.0.1:8081/")
         assert await by_address.subjects() == []

@@ -34,6 +34,7 @@ class Services(Reconciler):
 @pytest.mark.parametrize(
     "spec",
     [
+        {"schemaRegistry": {}, "sql": {}, "console": {}},
         {"schemaRegistry": {"usersSecret": "people"}, "sql": {}, "console": {}},
         {"schemaRegistry": {"usersSecret": "people"}, "sql": OPEN, "console": OPEN},
         {"schemaRegistry": OPEN, "sql": OPEN, "console": OPEN, "kafka": PLAIN},
@@ -65,7 +66,7 @@ async def test_services_come_rest_and_go(spec, tmp_path, autojump_clock):
     ("spec", "condition", "text"),
     [
         ({"console": {}}, "ConsoleReady", "logins need a listener"),
-        ({"schemaRegistry": {}}, "SchemaRegistryReady", "usersSecret or allowAnonymous"),
+        ({"schemaRegistry": {"usersSecret": "people", **OPEN}}, "SchemaRegistryReady", "usersSecret or allowAnonymous"),
         ({"sql": OPEN | {"config": {"listeners": "x"}}}, "SqlReady", "remove listeners"),
         ({"console": OPEN | {"config": {"security.protocol": "SSL"}}}, "ConsoleReady", "remove security.protocol"),
     ],

@@ -46,7 +46,7 @@ def test_each_part_gets_its_settings():
         ("listeners", "http://0.0.0.0:8088", "without a login"),
         ("listeners", "http://a:1,http://b:2", "is not one address"),
         ("authentication.method", "BASIC", "needs security.protocol=SASL_SSL"),
-        ("authentication.method", "BEARER", "neither NONE nor BASIC"),
+        ("authentication.method", "BEARER", "none of NONE, BASIC"),
         ("authentication.realm", 'a"b', "no quotes"),
         ("authentication.roles", "admin", "Kafka's ACLs"),
         ("barnabas.http.users.file", "/nothing/here", "No such file"),

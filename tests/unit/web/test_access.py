@@ -1,0 +1,70 @@
+"""The part of the services' conformance suite that needs no cluster."""
+
+import pytest
+import trio
+
+from barnabas.connect.rest import app as connect
+from barnabas.console.properties import read_settings
+from barnabas.protocol.acls import AclOperation
+from barnabas.service.access.brokers import Brokers
+from barnabas.service.access.credentials import Credentials
+from barnabas.service.access.gate import Gate, while_allowed
+from barnabas.service.access.permissions import AccessError, on_topic
+from barnabas.service.access.users_file import read_users
+from barnabas.sql.rest import app as sql
+
+ANNA = Credentials("anna", "right")
+
+
+class Scripted(Brokers):
+    def __init__(self, loss=None):
+        super().__init__("127.0.0.1:1", {}, trust_seconds=3600)
+        self.loss = loss
+
+    async def _ask(self, credentials, wanted):
+        if self.loss in (401, 503):
+            raise AccessError(self.loss, "no")
+        return set() if self.loss else set(wanted)
+
+
+def test_every_route_declares_a_permission():
+    """The registry finds its routes in its table of permissions, and the console has no rights of its own."""
+    assert {f"{method} {path}" for _, path, methods in connect._ROUTES for method in methods} == set(
+        connect.REQUIREMENTS
+    )
+    assert set(sql._ROUTES) == set(sql.REQUIREMENTS)
+
+
+async def test_a_route_without_a_permission_is_closed():
+    with pytest.raises(AccessError, match="declares no permission"):
+        await Gate("", {}).admit("", "", None)
+
+
+@pytest.mark.parametrize("status", [401, 403])
+async def test_a_stream_ends_within_ten_seconds(autojump_clock, status):
+    caller = await Gate("", {}, brokers := Scripted()).log_in(ANNA, "")
+    await caller.require([on_topic(AclOperation.READ, "a")])
+    brokers.loss = status
+    with pytest.raises(AccessError) as refused:
+        async with while_allowed(caller):
+            await trio.sleep(10)
+    assert refused.value.status == status
+
+
+def test_the_console_checks_logins_as_often():
+    assert read_settings({"kafka.bootstrap.servers": "127.0.0.1:1"}).login_check <= 10
+
+
+async def test_silent_brokers_let_nobody_in_and_lock_nobody_out():
+    gate = Gate("", {}, Scripted(503))
+    for _ in range(20):
+        with pytest.raises(AccessError) as refused:
+            await gate.log_in(ANNA, "")
+        assert refused.value.status == 503
+
+
+async def test_a_kafka_user_does_not_get_the_rights_of_a_namesake_in_the_file(tmp_path):
+    (tmp_path / "users").write_text("anna: other\n")
+    gate = Gate("", read_users(tmp_path / "users"), Scripted())
+    assert (await gate.log_in(ANNA, "")).is_kafka_user
+    assert not (await gate.log_in(Credentials("anna", "other"), "")).is_kafka_user
