@@ -21,7 +21,8 @@ _HEALTH_SECONDS: Final = 10.0
 
 async def show_version(call: Call) -> Answer:
     commit = f"barnabas-{barnabas.__version__}"
-    return Answer(200, {"version": API_VERSION, "commit": commit, "kafka_cluster_id": call.herder.cluster_id})
+    facts = {"version": API_VERSION, "commit": commit, "kafka_cluster_id": call.herder.cluster_id}
+    return Answer(200, {**facts, "applies_acls": True} if call.caller.is_kafka_user else facts)
 
 
 async def check_health(call: Call) -> Answer:

@@ -11,6 +11,7 @@ from starlette.responses import Response
 from barnabas.connect.client import WorkerError
 from barnabas.console.connectors.worker import definitions_of, masker_of, worker_of
 from barnabas.console.frame import Visit, explain, listing
+from barnabas.protocol.acls import AclOperation
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +34,7 @@ def _row(name: str, found: Any) -> Row:
 async def connector_list(visit: Visit) -> Response:
     if visit.cluster.connect is None:
         return visit.render("connectors/none.html")
-    found = await (await worker_of(visit)).connectors()
+    found = await (await worker_of(visit, AclOperation.DESCRIBE)).connectors()
     all_rows = [_row(name, each) for name, each in sorted(found.items()) if {"status", "info"} <= each.keys()]
     keys = {"name": lambda row: row.name, "state": lambda row: row.state}
     rows = listing(visit, all_rows, keys, lambda row: f"{row.name} {row.connector_class}")
@@ -41,13 +42,13 @@ async def connector_list(visit: Visit) -> Response:
 
 
 async def class_list(visit: Visit) -> Response:
-    plugins = await (await worker_of(visit)).plugins()
+    plugins = await (await worker_of(visit, AclOperation.DESCRIBE)).plugins()
     return visit.render("connectors/classes.html", plugins=sorted(plugins, key=lambda each: each["type"], reverse=True))
 
 
 async def connector_page(visit: Visit, name: str) -> Response:
     """A trace or an offset may quote a record, so neither is shown while any records are hidden."""
-    worker, shows_records = await worker_of(visit), not visit.console.settings.hidden_records
+    worker, shows_records = await worker_of(visit, AclOperation.DESCRIBE), not visit.console.settings.hidden_records
     config = (await worker.info(name))["config"]
     definitions = await definitions_of(worker, config.get("connector.class") or "")
     masker = masker_of(definitions, config)

@@ -8,11 +8,14 @@ from typing import Any
 from barnabas.client.errors import AuthenticationFailed
 from barnabas.connect.client import ConnectClient, WorkerError
 from barnabas.console.frame import Problem, Visit
+from barnabas.protocol.acls import AclOperation
+from barnabas.service.access.brokers import granted_to
+from barnabas.service.access.permissions import on_cluster
 from barnabas.service.masking import Masker, may_have_secret
 
 
-async def worker_of(visit: Visit) -> ConnectClient:
-    """With logins, the worker must judge each user itself: a connector runs with the worker's permissions."""
+async def worker_of(visit: Visit, needed: AclOperation = AclOperation.ALTER) -> ConnectClient:
+    """A worker that applies no ACLs lends its own rights. A Kafka user then needs this permission on the cluster."""
     given, credentials = visit.cluster.connect, visit.link.credentials
     if given is None:
         raise Problem("This console knows no Connect worker.", 404, "Start it with `--connect URL`.")
@@ -23,7 +26,15 @@ async def worker_of(visit: Visit) -> ConnectClient:
     try:
         await ConnectClient(client.url, **arguments).ask("GET", "connectors")
     except AuthenticationFailed:
-        return ConnectClient(client.url, **credentials.for_api(), **arguments)
+        client, wanted = ConnectClient(client.url, **credentials.for_api(), **arguments), on_cluster(needed)
+        if (
+            visit.cluster.users
+            or await granted_to(visit.admin.cluster, [wanted])
+            or "applies_acls" in await client.ask("GET")
+        ):
+            return client
+        advice = "The worker does not apply your ACLs. It would with `authentication.method=BASIC` and no users file."
+        raise Problem(f"You lack the permission {wanted}.", 403, advice) from None
     advice = "Every user of this console could use the worker's permissions. Give it `authentication.method=BASIC`."
     raise Problem("The Connect worker has no login.", 403, advice)
 

@@ -117,6 +117,7 @@ def acls_of(spec: Service) -> list[Object]:
         ]
     return [
         _rule("topic", "*", "Read Write Create Delete DescribeConfigs"),
+        _rule("cluster", "kafka-cluster", "Describe"),
         _rule("group", "_barnabas-sql-", "Read Delete", "prefix"),
         _rule("transactionalId", "_barnabas-sql-", "Write", "prefix"),
     ]

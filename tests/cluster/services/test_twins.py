@@ -1,0 +1,222 @@
+"""Two platforms that differ only in what a user may not see give this user the same answers, on every route.
+
+The twins are one platform before and after an administrator plants things named "hidden". Their records, schemas,
+statements and settings carry a mark, and the connectors have secrets. Anna may read the topic "open". Ben may also use
+every connector's name, and describe "hidden". So he learns what exists, but must see no mark of its contents.
+
+The console's pages have times and tokens, so only their statuses are compared. SQL's names are shared by all users, so
+a statement that names a hidden stream may fail in another way. As with a topic's id, a user can learn that a schema's
+id exists.
+"""
+
+import json
+import re
+import ssl
+from contextlib import ExitStack
+from itertools import product
+from types import SimpleNamespace
+
+import pytest
+
+from barnabas.client import Acl, NewTopic
+from barnabas.client.blocking import Admin
+from barnabas.local.secure.files import access_in
+from tests.support.cli.dev_harness import Dev
+from tests.support.connect.workers import STRINGS, Rest
+from tests.support.console.browser import Browser
+from tests.support.releases.public import routes
+from tests.support.waiting import eventually
+
+MARK, SECRET = "zebra", "sesame"
+SERVICES = ("registry", "connect", "sql", "console")
+OWN_TOPICS = ("connect-configs", "connect-status", "_schemas", "_barnabas-sql-default__command_topic")
+SCHEMA = {"schema": '{"type":"record","name":"R","fields":[{"name":"a","type":"int"}]}'}
+STATEMENTS = [
+    *(f"SHOW {what};" for what in ("STREAMS EXTENDED", "TABLES EXTENDED", "QUERIES EXTENDED", "ALL TOPICS EXTENDED")),
+    *(f"SHOW {what};" for what in ("CONNECTORS", "TYPES", "PROPERTIES")),
+    *(f"DESCRIBE {what};" for what in ("hidden EXTENDED", "hidden_counts", "CONNECTOR `hidden`")),
+    "EXPLAIN SELECT * FROM hidden;",
+]
+CHANGES = [
+    "CREATE STREAM peek (v STRING) WITH (kafka_topic='hidden', value_format='JSON');",
+    "CREATE STREAM peek WITH (kafka_topic='open') AS SELECT * FROM hidden;",
+    "DROP TABLE hidden_counts;",
+    "DROP CONNECTOR `hidden`;",
+    *(f"{verb} ALL; -- the hidden ones too" for verb in ("PAUSE", "TERMINATE")),
+]
+QUERIES = [
+    "SELECT * FROM hidden;",
+    "SELECT * FROM hidden_counts;",
+    *(f"PRINT '{topic}' FROM BEGINNING LIMIT 1;" for topic in ("hidden", *OWN_TOPICS)),
+]
+FORM = dict.fromkeys(("topic", "connector", "name", "group"), "hidden") | {
+    "subject": "hidden-value",
+    "partition": "0",
+    "offset": "0",
+    "sql": QUERIES[0],
+    **SCHEMA,
+}
+
+
+def values_after(word, site):
+    """What to put into a path after this part of it."""
+    subjects = ("subjects", "config", "mode", "artifacts", "schemas")
+    return {
+        **{each: ["hidden-value"] for each in subjects},
+        **{each: ["1"] for each in ("versions", "ids", "contentIds", "globalIds", "schema-ids", "brokers")},
+        "tasks": ["0"],
+        "groups": ["default", "connect-hidden"],
+        "topics": ["hidden", "connect-configs"],
+        "connector-plugins": ["HttpSink"],
+        "connectors": ["hidden", "hidden-pattern"],
+        "queries": [site.query],
+        "guids": [site.guid],
+    }.get(word, ["hidden"])
+
+
+def paths_of(service, route, site):
+    if service == "console":
+        route = re.sub(r"^/\{\}", "/local", route).replace("records/{}/{}", "records/0/0").replace("0/{}", "0/value")
+    parts = route.replace("*", "table/`HIDDEN_COUNTS`/create").split("/")
+    choices = [values_after(parts[at - 1], site) if part == "{}" else [part] for at, part in enumerate(parts)]
+    return ["/".join(each) for each in product(*choices)]
+
+
+def bodies_of(service, path, site, *, only_reading):
+    if service == "registry":
+        return [SCHEMA | {"compatibility": "NONE", "mode": "READONLY"}]
+    if service == "connect":
+        offsets = [{"partition": {"kafka_topic": "hidden", "kafka_partition": 0}, "offset": None}]
+        if path.endswith("offsets"):
+            return [{"offsets": offsets}]
+        config = site.sink | {"topics": "hidden"}
+        return [{"name": "copy", "config": config}] if path == "/connectors" else [config, config | {"name": "hidden"}]
+    if path == "/ksql":
+        return [{"ksql": text} for text in (*STATEMENTS, f"EXPLAIN {site.query};", *([] if only_reading else CHANGES))]
+    if path.startswith("/query"):
+        return [{"ksql" if path == "/query" else "sql": text} for text in QUERIES]
+    return [{"target": "hidden", "queryId": site.query}]
+
+
+def answers_of(site, service, login, *, only_reading=False):
+    """The status and the text for each request."""
+    listed = [line.split()[1:] for line in routes() if line.startswith(f"{service}:")]
+    requests = [(method, path) for method, route in listed for path in paths_of(service, route, site)]
+    if only_reading:
+        requests = [each for each in requests if each[0] == "GET" or each[1] in ("/ksql", "/query", "/query-stream")]
+    if service == "console":
+        return pages_of(site, login, requests)
+    found = {}
+    with Rest(site.urls[service], auth=login, verify=site.tls) as rest:
+        for method, path in requests:
+            has_body = method not in ("GET", "DELETE")
+            query = {"expand": ["info", "status"]} if path == "/connectors" else None
+            for body in bodies_of(service, path, site, only_reading=only_reading) if has_body else [None]:
+                answer = rest.request(method, path, json=body, params=query)
+                found[f"{method} {path} {json.dumps(body)}"] = answer.status_code, answer.text
+    return found
+
+
+def pages_of(site, login, requests):
+    found = {}
+    with Browser(site.urls["console"], "local", verify=site.tls) as browser:
+        browser.log_in(*login)
+        form = FORM | {"_token": browser.token(), "id": site.query}
+        for method, path in sorted(requests, key=lambda each: each[1].endswith(("/login", "/logout"))):
+            given = {"data": form} if method == "POST" else {"params": FORM if "/do/" in path else None}
+            with browser.http.stream(method, path, **given) as answer:
+                is_endless = "event-stream" in answer.headers.get("content-type", "")
+                text = next(answer.iter_text()) if is_endless else answer.read().decode(errors="replace")
+            found[f"{method} {path}"] = answer.status_code, text
+    return found
+
+
+def plant(site):
+    registry, connect, sql = (site.rest[each] for each in SERVICES[:3])
+    marked = {"schema": SCHEMA["schema"].replace('"a"', f'"{MARK}"')}
+    for subject in ("hidden-value", f"{MARK}-value"):
+        registry.ok("POST", f"/subjects/{subject}/versions", marked)
+    script = f"""
+        SET 'auto.offset.reset' = 'earliest';
+        CREATE STREAM hidden (v STRING) WITH (kafka_topic='hidden', value_format='JSON', partitions=1);
+        INSERT INTO hidden VALUES ('{MARK}');
+        CREATE TABLE hidden_counts WITH (kafka_topic='hidden.counts') AS
+            SELECT v, COUNT(*) FROM hidden WHERE v <> 'no {MARK}' GROUP BY v;
+        CREATE STREAM {MARK} (v STRING) WITH (kafka_topic='{MARK}', value_format='JSON', partitions=1);
+    """
+    site.query = re.search(r"CTAS_\w+", str(sql.ok("POST", "/ksql", {"ksql": script})))[0]
+    site.guid = registry.ok("GET", "/subjects/hidden-value/versions/1")["guid"]
+    secrets = {"http.api.url": f"{site.sink['http.api.url']}/{MARK}?key={SECRET}1", "bearer.token": f"{SECRET}2"}
+    failing = site.sink | secrets | {"auth.type": "BEARER", "value.converter": "LongConverter"}
+    for name, topics in {"hidden": {"topics": "hidden"}, "hidden-pattern": {"topics.regex": "hidde."}}.items():
+        connect.configure(name, failing | topics)
+        connect.wait_for(name, "RUNNING", "FAILED")
+    eventually(lambda: MARK in sql.post("/query", json={"ksql": QUERIES[1]}).text)
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    options = (
+        "--secure --schema-registry --connect --sql --console --override=connect:barnabas.connect.restart.enable=false"
+    )
+    with Dev(tmp_path_factory.mktemp("twins"), *options.split()) as dev, ExitStack() as stack:
+        access = access_in(dev.directory / "secure", dev.wait_ready().bootstrap)
+        ports = {"sql": 196, "connect": 197, "console": 198, "registry": 199}
+        urls = {name: f"https://127.0.0.1:{dev.base_port + step}" for name, step in ports.items()}
+        tls, boss = ssl.create_default_context(cafile=access.authority), (access.username, access.password)
+        site = SimpleNamespace(dev=dev, urls=urls, tls=tls, boss=boss, query="HIDDEN", guid="hidden")
+        site.rest = {name: stack.enter_context(Rest(url, auth=boss, verify=tls)) for name, url in urls.items()}
+        site.sink = STRINGS | {"connector.class": "HttpSink", "http.api.url": f"{urls['connect']}/unused"}
+        with Admin(dev.bootstrap, **access.barnabas) as admin:
+            admin.create_topics([NewTopic("open", 1, 1)])
+            admin.create_acls([Acl("group", "connect-", "User:ben", "read", pattern="prefixed")])
+            admin.create_acls([Acl("topic", "hidden", "User:ben", "describe", pattern="prefixed")])
+            for user in ("anna", "ben"):
+                admin.create_acls([Acl("topic", "open", f"User:{user}", "read")])
+                admin.set_password(user, "right")
+            eventually(lambda: "ben" in admin.describe_users())
+        site.before = {service: answers_of(site, service, ("anna", "right")) for service in SERVICES}
+        plant(site)
+        yield site
+
+
+def showing(word, answers):
+    return [request for request, (_, text) in answers.items() if word in text.lower()]
+
+
+def comparable(service, answers):
+    answers = {request: each for request, each in answers.items() if "ids/1" not in request.lower()}
+    if service == "console":
+        return {request: status for request, (status, _) in answers.items() if "sql" not in request}
+    if service == "sql":
+        return {request: each for request, each in answers.items() if not re.search("hidden|clusterStatus", request)}
+    return answers
+
+
+@pytest.mark.parametrize("service", SERVICES)
+def test_the_twins_answer_alike(site, service):
+    after = answers_of(site, service, ("anna", "right"))
+    assert showing(MARK, after) + showing(SECRET, after) == []
+    assert 200 in {status for status, _ in after.values()}
+    one, other = comparable(service, site.before[service]), comparable(service, after)
+    assert {each: (one[each], other[each]) for each in one.keys() & other.keys() if one[each] != other[each]} == {}
+
+
+@pytest.mark.turns("service")
+@pytest.mark.parametrize("service", SERVICES)
+def test_a_user_who_may_know_the_names_sees_no_contents(site, service):
+    answers = answers_of(site, service, ("ben", "right"))
+    assert showing(MARK, answers) + showing(SECRET, answers) == []
+    site.rest["connect"].wait_for("hidden", "RUNNING", "FAILED")
+    assert site.rest["connect"].ok("GET", "/connectors") == ["hidden", "hidden-pattern"]
+
+
+@pytest.mark.turns("service")
+@pytest.mark.parametrize("service", SERVICES)
+def test_an_administrator_finds_the_marks_but_no_secret(site, service):
+    answers = answers_of(site, service, site.boss, only_reading=True)
+    assert len(showing(MARK, answers)) > 5
+    assert showing(SECRET, answers) == []
+    logs = list(site.dev.directory.glob(f"*{service}*/*.log"))
+    assert logs
+    assert not any(SECRET in log.read_text() for log in logs)
