@@ -38,8 +38,12 @@ def enrol(layout: Layout, node: NodeSpec, service: Service) -> None:
     grants = [*grants, READ_ACLS] if service.works_for_users else grants
     own, wide = _acls(login, grants), _acls(login, ALL_DATA if service.works_for_users else ())
     wanted, unwanted = (own, wide) if layout.least_permissions else (own | wide, set[Acl]())
+    brokers = [broker.id for broker in layout.of("broker")]
     try:
-        trio.run(_enrol, admin, login, wanted, unwanted, [broker.id for broker in layout.of("broker")])
+        trio.run(_enrol, admin, login, wanted, unwanted, brokers)
+        if of_brokers := service.grants_of_brokers(layout.security_directory):
+            login = login_of("broker", admin)
+            trio.run(_enrol, admin, login, _acls(login, of_brokers), set[Acl](), brokers)
     except (ClientError, trio.TooSlowError) as error:
         reason = str(error) or "not all brokers have heard of it"
         raise LayoutError(f"the user {login.username} cannot be created: {reason}") from None

@@ -14,6 +14,7 @@ from barnabas.local.services.service import Program, Service, Site
 if TYPE_CHECKING:
     import trio
 
+_USERS: Final = "registry.users"
 _BROKERS_LOGIN: Final = "registry-login.properties"
 
 
@@ -33,7 +34,7 @@ class SchemaRegistry(Service):
         settings = {"listeners": site.listener, "kafkastore.bootstrap.servers": site.bootstrap}
         if site.access is None:
             return settings
-        users = site.security_directory / "registry.users"
+        users = site.security_directory / _USERS
         brokers = login_of("broker", site.access)
         logins = login_settings(
             users, [site.access, brokers, login_of("connect", site.access), login_of("sql", site.access)]
@@ -51,6 +52,9 @@ class SchemaRegistry(Service):
             Grant("TOPIC", overrides.get("kafkastore.topic", "_schemas"), OWN_TOPIC),
             Grant("TRANSACTIONAL_ID", overrides.get("schema.registry.group.id", "schema-registry"), "WRITE"),
         ]
+
+    def grants_of_brokers(self, security_directory: Path) -> Sequence[Grant]:
+        return () if (security_directory / _USERS).exists() else [Grant("TOPIC", "*", "READ")]
 
     def broker_settings(self, url: str, security_directory: Path | None) -> dict[str, str]:
         """Brokers ask the registry about the records of topics with `confluent.value.schema.validation`."""

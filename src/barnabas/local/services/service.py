@@ -73,6 +73,10 @@ class Service(ABC):
         """What its own user needs in a secure cluster, with these changed settings. Without grants, it has no user."""
         return ()
 
+    def grants_of_brokers(self, security_directory: Path) -> Sequence[Grant]:
+        """What the Kafka user needs as which brokers call the service."""
+        return ()
+
     def missing_extra(self) -> str | None:
         """The line that says what to install, if the service cannot run."""
         return None
