@@ -90,7 +90,7 @@ def test_a_line_passes_all_parts_of_a_secure_platform(tmp_path: Path, monkeypatc
         wait_until_seen(2)
         must("topic create forbidden")
         must("connector create other --file source.json --config topic=forbidden")
-        eventually(lambda: "AUTHORIZATION" in run_here("connector", "status", "other").stdout)
+        eventually(lambda: "denied" in run_here("connector", "status", "other").stdout)
 
 
 def test_a_taken_port_of_a_service_leaves_no_cluster(tmp_path: Path) -> None:
