@@ -207,7 +207,7 @@ def test_the_twins_answer_alike(site, service):
 def test_a_user_who_may_know_the_names_sees_no_contents(site, service):
     answers = answers_of(site, service, ("ben", "right"))
     assert showing(MARK, answers) + showing(SECRET, answers) == []
-    site.rest["connect"].wait_for("hidden", "RUNNING", "FAILED")
+    assert site.rest["connect"].ok("GET", "/connectors/hidden/status")["connector"]["state"] == "RUNNING"
     assert site.rest["connect"].ok("GET", "/connectors") == ["hidden", "hidden-pattern"]
 
 
