@@ -167,8 +167,11 @@ async def test_limits_and_internal_topics_are_guarded(server):
             await sql.run(TOTALS)
         assert "TOTALS" not in await sql.topics()
         topic = sql.engine.context.commands.topic
-        await sql.run(f"CREATE STREAM commands (v STRING) WITH (kafka_topic='{topic}', value_format='KAFKA');")
-        for statement in ("INSERT INTO commands VALUES ('x');", "DROP STREAM commands DELETE TOPIC;"):
+        with pytest.raises(Refused, match="belongs to a service"):
+            await sql.run(f"CREATE STREAM commands (v STRING) WITH (kafka_topic='{topic}', value_format='KAFKA');")
+        await sql.engine.context.own.admin.create_topics([NewTopic("_confluent-metrics", 1, 1)])
+        await sql.run("CREATE STREAM figures (v STRING) WITH (kafka_topic='_confluent-metrics', value_format='KAFKA');")
+        for statement in ("INSERT INTO figures VALUES ('x');", "DROP STREAM figures DELETE TOPIC;"):
             with pytest.raises(SqlError, match="read-only"):
                 await sql.run(statement)
 
