@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+from collections.abc import Callable
 from typing import Final
 from urllib.parse import unquote, urlsplit
 
@@ -19,7 +20,12 @@ class HttpEndpoint:
     """A login in the URL goes before `login`. A bad URL raises ConfigurationError, which has only the hint."""
 
     def __init__(
-        self, url: str, login: str | None, tls: SecuritySettings | None, hint: str, token: str | None = None
+        self,
+        url: str,
+        login: str | None,
+        tls: SecuritySettings | None,
+        hint: str,
+        token: str | Callable[[], str] | None = None,
     ) -> None:
         try:
             parts = urlsplit(url)
@@ -35,13 +41,18 @@ class HttpEndpoint:
         """Without the login."""
         if parts.username is not None:
             login = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
-        self.headers: Final[list[tuple[str, str]]] = []
-        if token is not None:
-            self.headers.append(("Authorization", f"Bearer {token}"))
-        elif login is not None:
-            self.headers.append(("Authorization", f"Basic {base64.b64encode(login.encode()).decode()}"))
+        self._login, self._token = login, token
         context = security_of({**(tls or {}), "security_protocol": "SSL"}).tls if parts.scheme == "https" else None
         self._network: Final[Network] = TcpNetwork() if context is None else TlsNetwork(TcpNetwork(), context)
+
+    @property
+    def headers(self) -> list[tuple[str, str]]:
+        """Those for the next request."""
+        if self._token is not None:
+            return [("Authorization", f"Bearer {self._token() if callable(self._token) else self._token}")]
+        if self._login is not None:
+            return [("Authorization", f"Basic {base64.b64encode(self._login.encode()).decode()}")]
+        return []
 
     async def connect(self) -> Transport:
         return await self._network.connect(*self._address)

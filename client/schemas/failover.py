@@ -51,7 +51,7 @@ class Asking:
         request_timeout: float,
         network: Network | None,
         rng: random.Random | None,
-        token: str | None = None,
+        token: str | Callable[[], str] | None = None,
         **tls: Unpack[RegistryTls],
     ) -> None:
         self._nodes: Final = _nodes_of(url)
@@ -67,9 +67,8 @@ class Asking:
         if user is not None and ":" not in user:
             raise ConfigurationError("basic_auth_user_info is user:password")
         self._headers: Final = [("Accept", f"{_TYPE}, application/json"), ("Content-Type", _TYPE)]
-        if token is not None:
-            self._headers.append(("Authorization", f"Bearer {token}"))
-        elif user is not None:
+        self._token: Final = token
+        if token is None and user is not None:
             self._headers.append(("Authorization", f"Basic {base64.b64encode(user.encode()).decode()}"))
 
     def __str__(self) -> str:
@@ -106,14 +105,14 @@ class Asking:
         """Raises _NoAnswer, AuthenticationFailed."""
         network = self._network if self._encrypted is None or not node.is_encrypted else self._encrypted
         transport: Transport | None = None
+        token = self._token() if callable(self._token) else self._token
+        headers = self._headers if token is None else [*self._headers, ("Authorization", f"Bearer {token}")]
         now = trio.current_time()
         try:
             with trio.fail_at(min(deadline, now + _CONNECT_SECONDS)):
                 transport = await network.connect(*node.address)
             with trio.fail_at(min(deadline, now + _ANSWER_SECONDS) if method == "GET" else deadline):
-                answer = await exchange(
-                    transport, node.authority, Request(method, node.path + target, self._headers, body)
-                )
+                answer = await exchange(transport, node.authority, Request(method, node.path + target, headers, body))
                 return answer.status, answer.body
         except TlsError as error:
             raise AuthenticationFailed(f"schema registry: {error}") from None

@@ -7,7 +7,7 @@ threads may use the same instance. `blocking` has the same calls for code withou
 from __future__ import annotations
 
 import random
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Final, Literal, TypeAlias, Unpack
 
 from barnabas.client.schemas.arguments import checked_client
@@ -32,7 +32,7 @@ class SchemaRegistry:
         url: str,
         *,
         basic_auth_user_info: str | None = None,
-        bearer_auth_token: str | None = None,
+        bearer_auth_token: str | Callable[[], str] | None = None,
         request_timeout: float = 30.0,
         network: Network | None = None,
         rng: random.Random | None = None,
@@ -41,7 +41,7 @@ class SchemaRegistry:
         """`url`: http://host:port or https://host:port, or several separated by commas. Any that answers is used.
 
         `basic_auth_user_info`: `user:password`. `request_timeout`: seconds for each call, retries included.
-        `bearer_auth_token`: an OAuth token to send instead of a password.
+        `bearer_auth_token`: an OAuth token to send instead of a password, or a function that returns the current one.
         """
         self._asking: Final = Asking(url, basic_auth_user_info, request_timeout, network, rng, bearer_auth_token, **tls)
         self._ask: Final = self._asking.ask

@@ -5,7 +5,7 @@ with Java's workers too. Answers are the API's JSON, as dicts and lists.
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from typing import Any, Final, Literal
 from urllib.parse import quote, urlencode
@@ -47,7 +47,7 @@ class ConnectClient:
         url: str = DEFAULT_URL,
         *,
         login: str | None = None,
-        token: str | None = None,
+        token: str | Callable[[], str] | None = None,
         tls: SecuritySettings | None = None,
         timeout: float = 120.0,
     ) -> None:
@@ -61,7 +61,6 @@ class ConnectClient:
         self._headers: Final = [
             ("Accept", "application/json"),
             ("Content-Type", "application/json"),
-            *self._api.headers,
         ]
 
     async def connectors(self) -> Any:
@@ -130,7 +129,8 @@ class ConnectClient:
         values = {name: json.dumps(value) if isinstance(value, bool) else value for name, value in query.items()}
         target = "/".join([self._api.path, *(quote(part, safe="") for part in path or [""])])
         target += f"?{urlencode(values, doseq=True)}" if values else ""
-        request = Request(method, target, self._headers, b"" if body is None else json.dumps(body).encode())
+        headers = [*self._headers, *self._api.headers]
+        request = Request(method, target, headers, b"" if body is None else json.dumps(body).encode())
         try:
             with trio.fail_after(self._timeout), closing(await self._api.connect()) as transport:
                 return self._read(await exchange(transport, self._api.authority, request))

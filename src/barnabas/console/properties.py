@@ -14,6 +14,7 @@ from barnabas.client.properties.security import security_settings
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.security import security_of
 from barnabas.connect.client import ConnectClient
+from barnabas.console.oidc import settings as oidc
 from barnabas.console.settings import ClusterSettings, ConsoleSettings, name_for
 from barnabas.runtime.settings.settings import SettingsError, unknown_setting
 from barnabas.service.access.credentials import Credentials
@@ -51,6 +52,7 @@ DEFAULTS: Final[Mapping[str, str]] = {
     "barnabas.console.max.batch.bytes": str(16 * 1024 * 1024),
     "barnabas.console.max.decoded.bytes": str(2 * 1024 * 1024),
     **web.DEFAULTS,
+    **oidc.DEFAULTS,
 }
 _OF_CLUSTER: Final = (BOOTSTRAP, _REGISTRY, _CONNECT, _SQL, _SOURCE, _USER)
 _SECURITY: Final = ("kafka.security.", "kafka.sasl.", "kafka.ssl.", "schema.registry.ssl.", "connect.ssl.", "sql.ssl.")
@@ -58,7 +60,7 @@ _MECHANISMS: Final = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
 
 
 def _has(name: str) -> bool:
-    prefixes = ("config.providers", "ssl.", OF_LISTENER, *OF_PROCESS, *_SECURITY)
+    prefixes = ("config.providers", "ssl.", oidc.TLS, OF_LISTENER, *OF_PROCESS, *_SECURITY)
     return name in DEFAULTS or name in _OF_CLUSTER or name.startswith(prefixes)
 
 
@@ -94,6 +96,7 @@ def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] 
         reader.number("barnabas.console.max.streams"),
         reader.number("barnabas.console.max.batch.bytes"),
         reader.number("barnabas.console.max.decoded.bytes"),
+        oidc.read_oidc(reader, given, has_kafka_login=login),
     )
     reader.mistakes.extend(
         f"{HIDDEN}: no topic can match {pattern}. It is not a regular expression: * is any text, and ? one character"

@@ -11,6 +11,7 @@ from barnabas.net.addresses import host_of, is_loopback
 from barnabas.service.web.settings import WebSettings
 
 if TYPE_CHECKING:
+    from barnabas.console.oidc.settings import OidcSettings
     from barnabas.service.access.users_file import User
 
 
@@ -62,6 +63,7 @@ class ConsoleSettings:
     """A compressed batch of records that expands to more is not shown."""
     max_decoded_bytes: int = 2 * 1024 * 1024
     """A larger key or value is shown as text or hex, and is not decoded."""
+    oidc: OidcSettings | None = None
 
 
 def name_for(bootstrap: str) -> str:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import AsyncIterator, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import asynccontextmanager, closing, contextmanager
 from typing import Any, Final, Protocol
 
@@ -108,7 +108,7 @@ class SqlClient:
         url: str = DEFAULT_URL,
         *,
         login: str | None = None,
-        token: str | None = None,
+        token: str | Callable[[], str] | None = None,
         tls: SecuritySettings | None = None,
         timeout: float = 120.0,
     ) -> None:
@@ -119,7 +119,6 @@ class SqlClient:
         self.url: Final = self._api.url
         """Without the login."""
         self._timeout: Final = timeout
-        self._headers: Final = [("Content-Type", _KSQL), *self._api.headers]
 
     async def execute(
         self, text: str, properties: Mapping[str, str] | None = None, variables: Mapping[str, str] | None = None
@@ -148,7 +147,7 @@ class SqlClient:
 
     @asynccontextmanager
     async def _post(self, path: str, body: object, accept: str) -> AsyncIterator[Download]:
-        headers = [*self._headers, ("Accept", accept)]
+        headers = [("Content-Type", _KSQL), *self._api.headers, ("Accept", accept)]
         request = Request("POST", self._api.path + path, headers, json.dumps(body).encode(), _MOST_BYTES)
         with self._explained(), trio.fail_after(self._timeout):
             transport = await self._api.connect()

@@ -165,7 +165,7 @@ def test_every_route_needs_a_login(http, site, role):
     assert len(found) > 10
     http.cookies.clear()
     for method, route in found:
-        if not re.fullmatch(r"/health.*|/metrics|/static/.*|/\{[^/]*\}(/login|/logout)?|/", route):
+        if not re.fullmatch(r"/health.*|/metrics|/static/.*|/\{[^/]*\}(/login(/oidc|/callback)?|/logout)?|/", route):
             answer = http.request(method, site.urls[role] + re.sub(r"\{.*?\}|\*", "local", route))
             assert answer.status_code == 401 or answer.headers.get("location", "").startswith("/local/login"), route
 

@@ -16,7 +16,7 @@ from barnabas.service.masking import Masker, may_have_secret
 
 async def worker_of(visit: Visit, needed: AclOperation = AclOperation.ALTER) -> ConnectClient:
     """A worker that applies no ACLs lends its own rights. A Kafka user then needs this permission on the cluster."""
-    given, credentials = visit.cluster.connect, visit.link.credentials
+    given, credentials = visit.cluster.connect, visit.link.login
     if given is None:
         raise Problem("This console knows no Connect worker.", 404, "Start it with `--connect URL`.")
     client = ConnectClient(**given, timeout=visit.cluster.timeout)

@@ -17,7 +17,7 @@ from barnabas.console.frame.actions import act
 from barnabas.console.frame.area import Area
 from barnabas.console.frame.forms import Form
 from barnabas.console.frame.job_pages import JOBS
-from barnabas.console.frame.logins import enter, login_page, logout, to_login
+from barnabas.console.frame.logins import enter, login_page, logout, oidc_callback, oidc_login, to_login
 from barnabas.console.frame.names import segment
 from barnabas.console.frame.problems import Problem, explain, is_expected
 from barnabas.console.frame.rendering import FILES
@@ -64,6 +64,8 @@ def make_app(console: Console, areas: Sequence[Area]) -> Starlette:
         Route("/static/{file}", static),
         Route("/{cluster:name}", first_cluster),
         route("/login", login_page, _BOTH, is_public=True),
+        route("/login/oidc", oidc_login, ["GET"], is_public=True),
+        route("/login/callback", oidc_callback, ["GET"], is_public=True),
         route("/logout", logout, ["POST"], is_public=True),
     ]
     for area in (JOBS, *areas):

@@ -17,6 +17,7 @@ from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.console.frame.jobs import Job
 from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.problems import Problem
+from barnabas.console.oidc.grant import Grant
 from barnabas.console.settings import ClusterSettings, ConsoleSettings
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.brokers import Brokers
@@ -29,6 +30,8 @@ log = get_logger("barnabas.console")
 T = TypeVar("T")
 _NEWS_SECONDS: Final = 5.0
 _KEPT_JOBS: Final = 20
+_MOST_GRANTS: Final = 5
+"""Of one person on one cluster. Each has a link, so one person could otherwise take them all."""
 
 
 def client_arguments(cluster: ClusterSettings, credentials: Credentials | None) -> dict[str, Any]:
@@ -47,14 +50,17 @@ def gate_of(cluster: ClusterSettings) -> Gate:
 class Link:
     """See the module."""
 
-    def __init__(self, cluster: ClusterSettings, credentials: Credentials | None) -> None:
+    def __init__(self, cluster: ClusterSettings, login: Credentials | Grant | None) -> None:
         self.cluster: Final = cluster
-        self.credentials: Final = credentials
+        self.login: Final = login
+        self.grant: Final = login if isinstance(login, Grant) else None
         self.bootstrap: Final = cluster.bootstrap
-        self.client: Final = client_arguments(cluster, credentials)
+        self.client: Final = client_arguments(cluster, self.credentials)
         """The keyword arguments for a producer or consumer of this user."""
+        if self.grant is not None:
+            self.client["sasl_oauthbearer_token"] = self.grant.access_token
         self.admin: Final = Admin(cluster.bootstrap, timeout=cluster.timeout, **self.client)
-        self.registry: Final = _registry(cluster, credentials)
+        self.registry: Final = _registry(cluster, self.credentials, self.grant)
         self.after_change: Final[list[Callable[[Plan], Awaitable[None]]]] = []
         """Called after each action, so that what is kept here shows the change at once."""
         self.jobs: Final[dict[str, Job]] = {}
@@ -65,6 +71,11 @@ class Link:
         self._used = trio.current_time()
         self._scope: Final = trio.CancelScope()
         self._nursery: trio.Nursery | None = None
+
+    @property
+    def credentials(self) -> Credentials | None:
+        """Do not keep them: a grant's token changes."""
+        return self.login.tokens.access if isinstance(self.login, Grant) else self.login
 
     @property
     def idle_seconds(self) -> float:
@@ -125,6 +136,8 @@ class Link:
             with self._scope:
                 async with self.admin, trio.open_nursery() as self._nursery:
                     self.opened.set()
+                    if self.grant is not None:
+                        self.start_soon(self._keep_fresh, self.grant)
                     while True:
                         await trio.sleep(check_seconds)
                         await self.check_login()
@@ -145,17 +158,25 @@ class Link:
             await gate_of(self.cluster).verify(self.credentials)
         except AccessError as error:
             if error.status == 401:
-                log.info("a login is no longer valid", user=self.credentials.name, cluster=self.cluster.name)
-                self.is_revoked = True
-                self.close()
+                self.revoke(str(error))
+
+    async def _keep_fresh(self, grant: Grant) -> None:
+        self.revoke(await grant.keep_fresh())
+
+    def revoke(self, reason: str) -> None:
+        """Close the link, and make its browsers log in again."""
+        user = self.credentials and self.credentials.name
+        log.info("a login is no longer valid", user=user, cluster=self.cluster.name, reason=reason)
+        self.is_revoked = True
+        self.close()
 
 
-def _registry(cluster: ClusterSettings, credentials: Credentials | None) -> SchemaRegistry | None:
+def _registry(cluster: ClusterSettings, credentials: Credentials | None, grant: Grant | None) -> SchemaRegistry | None:
     if cluster.registry is None:
         return None
     arguments = dict(cluster.registry)
     if credentials is not None and ("basic_auth_user_info" in arguments or "@" in arguments["url"]):
-        arguments |= credentials.for_registry()
+        arguments |= credentials.for_registry() if grant is None else {"bearer_auth_token": grant.access_token}
     return SchemaRegistry(arguments.pop("url"), request_timeout=cluster.timeout, **arguments)
 
 
@@ -165,7 +186,7 @@ class Links:
     def __init__(self, settings: ConsoleSettings, nursery: trio.Nursery) -> None:
         self._settings: Final = settings
         self._nursery: Final = nursery
-        self._links: Final[dict[tuple[str, Credentials | None], Link]] = {}
+        self._links: Final[dict[tuple[str, Credentials | Grant | None], Link]] = {}
 
     def __iter__(self) -> Iterator[Link]:
         return iter(list(self._links.values()))
@@ -173,11 +194,13 @@ class Links:
     def __len__(self) -> int:
         return len(self._links)
 
-    async def open(self, cluster: ClusterSettings, credentials: Credentials | None) -> Link:
+    async def open(self, cluster: ClusterSettings, credentials: Credentials | Grant | None) -> Link:
         """The link for these credentials, which must have been tried."""
         key = (cluster.name, credentials)
         link = self._links.get(key)
         if link is None or link.is_closed:
+            if isinstance(credentials, Grant):
+                self._make_room(cluster, credentials.tokens.claims["sub"])
             if credentials is not None and sum(not each.is_closed for each in self) >= self._settings.max_users:
                 raise Problem("Too many users are logged in.", 429, "Try later, or raise barnabas.console.max.users.")
             link = self._links[key] = Link(cluster, credentials)
@@ -185,6 +208,12 @@ class Links:
         link.touch()
         await link.opened.wait()
         return link
+
+    def _make_room(self, cluster: ClusterSettings, subject: str) -> None:
+        own = [it for it in self if it.cluster is cluster and it.grant and it.grant.tokens.claims["sub"] == subject]
+        resting = sorted((it for it in own if not (it.is_closed or it.is_busy)), key=lambda it: it.idle_seconds)
+        for link in resting[_MOST_GRANTS - 1 :]:
+            link.revoke("the user has logged in with too many other browsers")
 
     def close_unless(self, is_needed: Callable[[Link], bool]) -> None:
         """Close the links that are not needed, once their changes have ended."""

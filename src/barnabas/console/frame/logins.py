@@ -1,8 +1,9 @@
-"""Users log in with their own Kafka credentials, which the cluster checks, or as the users of a file."""
+"""Users log in with their Kafka password or an OpenID provider's token, which the cluster checks, or from a file."""
 
 from __future__ import annotations
 
 from typing import Final
+from urllib.parse import urljoin
 
 import trio
 from starlette.responses import Response
@@ -12,6 +13,7 @@ from barnabas.console.frame.links import Link
 from barnabas.console.frame.problems import Problem, explain
 from barnabas.console.frame.state import Session
 from barnabas.console.frame.visit import Visit
+from barnabas.console.oidc.grant import Grant, GrantRefused, ProviderError
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.credentials import Credentials
 from barnabas.service.access.permissions import AccessError
@@ -21,6 +23,7 @@ from barnabas.service.web.sessions import new_token
 log = get_logger("barnabas.console")
 
 _LONGEST: Final = 4096
+_NO_PROVIDER: Final = ("This console has no single sign-on.", 404)
 
 
 async def enter(visit: Visit) -> bool:
@@ -38,12 +41,12 @@ async def enter(visit: Visit) -> bool:
         link = _login_of(visit)
     if visit.session is None or link is None or link.is_revoked:
         return False
-    visit.entered = visit.session.logins[visit.cluster.name] = await links.open(visit.cluster, link.credentials)
+    visit.entered = visit.session.logins[visit.cluster.name] = await links.open(visit.cluster, link.login)
     return True
 
 
 def _has_other_token(link: Link, sent: Credentials) -> bool:
-    return link.credentials is not None and link.credentials.is_token and link.credentials != sent
+    return isinstance(link.login, Credentials) and link.login.is_token and link.login != sent
 
 
 def _login_of(visit: Visit) -> Link | None:
@@ -64,17 +67,62 @@ async def login_page(visit: Visit) -> Response:
         return visit.redirect(then)
     if visit.request.method != "POST":
         link = _login_of(visit)
-        ended = Problem("The cluster no longer accepts your password.") if link and link.is_revoked else None
+        why = "Your login has ended." if link and link.grant else "The cluster no longer accepts your password."
+        ended = Problem(why) if link and link.is_revoked else None
         return visit.render("frame/login.html", problem=ended)
     try:
         await sign_in(visit, Credentials(visit.form.text("user"), visit.form.raw("password")))
     except (Problem, ClientError) as error:
-        problem = explain(error)
-        return visit.render("frame/login.html", status_code=problem.status, problem=problem)
+        return _failed(visit, error)
     return visit.redirect(then)
 
 
-async def sign_in(visit: Visit, credentials: Credentials) -> None:
+async def oidc_login(visit: Visit) -> Response:
+    """Send the browser to the provider."""
+    if (provider := visit.console.provider) is None:
+        raise Problem(*_NO_PROVIDER)
+    wanted = visit.query.raw("next")
+    then = visit.own_url(wanted if len(wanted.encode()) <= _LONGEST else "")
+    try:
+        url = await provider.begin(visit.token + visit.base, _absolute(visit, "login", "callback"), then)
+    except ProviderError as error:
+        return _failed(visit, error)
+    return visit.redirect(url)
+
+
+async def oidc_callback(visit: Visit) -> Response:
+    """The browser comes back from the provider."""
+    if (provider := visit.console.provider) is None:
+        raise Problem(*_NO_PROVIDER)
+    try:
+        if (attempt := provider.take_attempt(visit.token + visit.base, visit.query.raw("state"))) is None:
+            raise Problem("This login is too old, or began in another browser.", 403, "Log in again.")
+        if not (code := visit.query.raw("code")):
+            raise GrantRefused(f"{visit.query.raw('error')}: {visit.query.raw('error_description')}")
+        grant = await provider.redeem(attempt, code)
+        await sign_in(visit, grant.tokens.access, grant)
+    except (Problem, ClientError, ProviderError) as error:
+        return _failed(visit, error)
+    return visit.redirect(attempt.then)
+
+
+def _absolute(visit: Visit, *parts: str) -> str:
+    """The provider accepts only addresses that are registered, so a false Host header leads nowhere."""
+    web = visit.console.settings.web
+    root = web.public_url or f"{'https' if web.is_https else 'http'}://{visit.request.headers.get('host', '')}"
+    return urljoin(root, visit.url(*parts))
+
+
+def _failed(visit: Visit, error: Exception) -> Response:
+    if isinstance(error, ProviderError):
+        log.warning("single sign-on failed", reason=str(error)[:500], peer=peer_of(visit.request))
+        status = 403 if isinstance(error, GrantRefused) else 502
+        error = Problem("The login at your identity provider failed.", status, "The console's log says why.")
+    problem = explain(error)
+    return visit.render("frame/login.html", status_code=problem.status, problem=problem)
+
+
+async def sign_in(visit: Visit, credentials: Credentials, grant: Grant | None = None) -> None:
     """Begin a session, wherever the password or token came from. Raises Problem."""
     console, user, peer = visit.console, credentials.name, peer_of(visit.request)
     if not credentials.is_token and not (user and credentials.secret and len(user + credentials.secret) <= _LONGEST):
@@ -89,7 +137,7 @@ async def sign_in(visit: Visit, credentials: Credentials) -> None:
             "token" if credentials.is_token else "name and password",
         )
         raise Problem(f"The {judge} refused this {what}.", 403) from None
-    link = await console.links.open(visit.cluster, credentials)
+    link = await console.links.open(visit.cluster, grant or credentials)
     # Somebody else may have chosen the cookie that the browser had before.
     others = visit.session.logins if visit.session else {}
     console.sessions.end(visit.token)
@@ -99,8 +147,21 @@ async def sign_in(visit: Visit, credentials: Credentials) -> None:
 
 
 async def logout(visit: Visit) -> Response:
-    """End the session, on all clusters."""
+    """End the session, on all clusters and at the provider."""
+    grants = {link.grant: link for link in visit.session.logins.values() if link.grant} if visit.session else {}
     visit.console.sessions.end(visit.token)
     visit.token, visit.session = new_token(), None
     visit.console.tidy()
-    return visit.redirect(visit.url("login"))
+    if (provider := visit.console.provider) is None or not grants:
+        return visit.redirect(visit.url("login"))
+    for grant, link in grants.items():
+        try:
+            if not link.is_busy:  # a change goes on without its user, and needs tokens
+                await provider.revoke(grant.tokens)
+        except ProviderError as error:
+            log.warning("a refresh token was not revoked", user=grant.tokens.access.name, reason=str(error))
+    url = await provider.logout_url(next(iter(grants)).tokens, _absolute(visit, "login"))
+    response = visit.render("frame/logout.html", url=url)
+    if url is not None:  # under `form-action 'self'`, browsers follow no redirect from a form to another site
+        response.headers["refresh"] = f"0; url={url}"
+    return response

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import trio
 
@@ -14,6 +14,9 @@ from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.rendering import Renderer
 from barnabas.console.settings import ConsoleSettings
 from barnabas.service.web.sessions import Sessions, new_token
+
+if TYPE_CHECKING:
+    from barnabas.console.oidc.provider import Provider
 
 _MOST_SESSIONS: Final = 10_000
 _MOST_PLANS: Final = 8
@@ -76,6 +79,14 @@ class Entry:
     path: str
 
 
+def _provider(settings: ConsoleSettings) -> Provider | None:
+    if settings.oidc is None:
+        return None
+    from barnabas.console.oidc.provider import Provider  # noqa: PLC0415 - it needs an extra
+
+    return Provider(settings.oidc)
+
+
 class Console:
     """All that visits share."""
 
@@ -86,6 +97,7 @@ class Console:
         self.renderer: Final = Renderer()
         self.links: Final = Links(settings, nursery)
         self.gates: Final = {cluster.name: gate_of(cluster) for cluster in settings.clusters}
+        self.provider: Final = _provider(settings)
         self.sessions: Final = Sessions[Session](
             idle=settings.session_idle, lifetime=settings.session_lifetime, most=_MOST_SESSIONS
         )

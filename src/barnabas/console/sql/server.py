@@ -11,7 +11,7 @@ from barnabas.sql.client import SqlClient
 
 async def server_of(visit: Visit) -> SqlClient:
     """With logins, the server must judge each user itself: without a login it acts with its own permissions."""
-    given, credentials = visit.cluster.sql, visit.link.credentials
+    given, credentials = visit.cluster.sql, visit.link.login
     if given is None:
         raise Problem("This console knows no SQL server.", 404, "Start it with `--sql URL`.")
     client = SqlClient(**given, timeout=visit.cluster.timeout)

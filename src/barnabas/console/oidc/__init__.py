@@ -1,0 +1,1 @@
+"""Logins by OpenID Connect. Only `provider` needs the extra `console-oidc`."""

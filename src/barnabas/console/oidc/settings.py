@@ -1,0 +1,80 @@
+"""The OpenID provider, and how the console is registered there."""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from importlib.util import find_spec
+from typing import Final
+from urllib.parse import parse_qsl, urlsplit
+
+from barnabas.client.tls.properties import context_of_properties
+from barnabas.client.tls.settings import TlsMistake
+from barnabas.net.addresses import is_loopback
+from barnabas.service.web.settings import Reader
+
+_PREFIX: Final = "barnabas.console.oidc."
+ISSUER: Final = f"{_PREFIX}issuer"
+TLS: Final = f"{_PREFIX}ssl."
+DEFAULTS: Final[Mapping[str, str]] = {
+    ISSUER: "",
+    f"{_PREFIX}client.id": "",
+    f"{_PREFIX}client.secret": "",
+    f"{_PREFIX}scope": "openid",
+    f"{_PREFIX}parameters": "",
+    f"{_PREFIX}refresh.ms": "10000",
+}
+_PARAMETERS: Final = ("audience", "resource", "prompt")
+"""Not `max_age` or `acr_values`: a browser can remove them, and the console does not check their claims."""
+
+
+@dataclass(frozen=True, slots=True)
+class OidcSettings:
+    issuer: str
+    client_id: str
+    client_secret: str = field(repr=False)
+    scope: str
+    parameters: Mapping[str, str]
+    refresh_seconds: float
+    tls: ssl.SSLContext
+
+
+def is_protected(url: str) -> bool:
+    """Whether nobody on the network can read or change a request to this address."""
+    try:
+        parts = urlsplit(url)
+        if not parts.hostname or parts.port == 0 or "@" in parts.netloc:
+            return False
+    except ValueError:
+        return False
+    return parts.scheme == "https" or (parts.scheme == "http" and is_loopback(parts.hostname))
+
+
+def read_oidc(reader: Reader, given: Mapping[str, str], *, has_kafka_login: bool) -> OidcSettings | None:
+    """The reader gets the mistakes."""
+    own = {name.removeprefix(_PREFIX): value.strip() for name, value in given.items() if name.startswith(_PREFIX)}
+    if not any(own.values()):
+        return None
+    mistakes, issuer = reader.mistakes, reader.text(ISSUER)
+    mistakes.extend(f"{_PREFIX}{it} is required and is not set" for it in ("issuer", "client.id") if not own.get(it))
+    if issuer and not is_protected(issuer):
+        mistakes.append(f"{ISSUER}: give an address with https://, or with http:// on loopback")
+    if not has_kafka_login:
+        mistakes.append(f"{ISSUER}: the brokers check each token, so set barnabas.console.login=true")
+    if not all(map(find_spec, ("authlib", "httpx2"))):
+        mistakes.append(f"{ISSUER} needs an extra: pip install 'barnabas[console-oidc]'")
+    scope = reader.text(f"{_PREFIX}scope")
+    if "openid" not in scope.split():
+        mistakes.append(f"{_PREFIX}scope: it must include openid, with spaces between the scopes")
+    parameters = parse_qsl(own.get("parameters", ""), keep_blank_values=True)
+    if len({name for name, value in parameters if value and name in _PARAMETERS}) < len(parameters):
+        mistakes.append(f"{_PREFIX}parameters: give NAME=VALUE&..., at most once for each of {', '.join(_PARAMETERS)}")
+    seconds = reader.number(f"{_PREFIX}refresh.ms", 1000) / 1000
+    try:
+        tls = context_of_properties(own)
+    except TlsMistake as error:
+        mistakes.append(f"{_PREFIX}{error.setting}: {error.reason}")
+        return None
+    client = own.get("client.id", ""), own.get("client.secret", "")
+    return OidcSettings(issuer, *client, scope, dict(parameters), seconds, tls)
