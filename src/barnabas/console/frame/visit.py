@@ -29,6 +29,7 @@ from barnabas.service.web.sessions import is_token, new_token
 T = TypeVar("T")
 REFRESH_HEADER: Final = "x-console-refresh"
 """Marks the requests with which a page keeps itself up to date."""
+_ENDED: Final = "The session has ended. Load the page again."
 
 
 class Visit:
@@ -158,9 +159,9 @@ class Visit:
                         nursery.start_soon(watch, working)
                         await work(send)
                 if working.cancelled_caught:
-                    raise Problem("The session has ended. Load the page again.")
+                    raise Problem(_ENDED)
             except* EXPECTED as errors:
-                await send(explain(errors).text, "failed")
+                await send(_ENDED if link.is_closed else explain(errors).text, "failed")
             finally:
                 link.streams -= 1
 
