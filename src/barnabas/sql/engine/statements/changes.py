@@ -196,6 +196,7 @@ async def _owner(request: Request, query: QueryPlan) -> Owner | None:
     link, needs = request.link, needs_of(query)
     if link.user is None or await granted_to(link.cluster, [ADMINISTER]):
         return None
+    assert link.user.name is not None
     return await request.context.supervisor.owners.owner(link.user.name, lambda: granted_to(link.cluster, needs))
 
 
