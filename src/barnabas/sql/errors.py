@@ -6,6 +6,8 @@ from collections.abc import Iterable
 
 import msgspec
 
+from barnabas.java.errors import EvaluationError as EvaluationError
+
 
 class Position(msgspec.Struct, frozen=True, array_like=True):
     """A place in the text of a statement. Both numbers count from 1."""
@@ -26,10 +28,6 @@ class SqlError(Exception):
         if self.position is None:
             return self.message
         return f"line {self.position.line}, column {self.position.column}: {self.message}"
-
-
-class EvaluationError(ValueError):
-    """An expression has no result for one row. The row gets a null there, and the processing log gets the cause."""
 
 
 class OutOfTime(EvaluationError):

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from decimal import Decimal
 from typing import Final
 
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.kafka_tools.options import all_good
 from barnabas.client.admin import Admin, QuotaEntity
+from barnabas.java.numbers import double_text
 
 CLIENT_KINDS: Final[Mapping[str, str]] = {"users": "user", "clients": "client_id", "ips": "ip"}
 """The fields of `QuotaEntity`."""
@@ -76,7 +76,7 @@ async def describe(entities: Mapping[str, str | None], admin: Admin) -> None:
         names = {field: name for field in _SHOWN if (name := getattr(entity, field)) is not None}
         if names.keys() == fields.keys() and all(name in (None, names[field]) for field, name in fields.items()):
             whose = ", ".join(_whose(field, name) for field, name in names.items())
-            values = ", ".join(f"{name}={java_text(value)}" for name, value in quotas.items())
+            values = ", ".join(f"{name}={double_text(value)}" for name, value in quotas.items())
             print(f"Quota configs for {whose} are {values}")
     if entities.keys() != {"users"} or (user := entities["users"]) == "":
         return
@@ -88,13 +88,3 @@ async def describe(entities: Mapping[str, str | None], admin: Admin) -> None:
 
 def _whose(field: str, name: str) -> str:
     return f"{_SHOWN[field]} '{name}'" if name else f"the default {_SHOWN[field]}"
-
-
-def java_text(number: float) -> str:
-    """A number as Java prints it: `1024.0`, and from ten million on `1.048576E7`."""
-    if number == 0 or 1e-3 <= abs(number) < 1e7:
-        return repr(float(number))
-    digits = Decimal(repr(number)).normalize()
-    exponent = digits.adjusted()
-    mantissa = digits.scaleb(-exponent)
-    return f"{mantissa:f}{'' if mantissa % 1 else '.0'}E{exponent}"

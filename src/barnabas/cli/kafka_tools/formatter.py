@@ -8,9 +8,9 @@ from functools import partial
 from typing import Final
 
 from barnabas.cli.failures import CommandError, UsageError
-from barnabas.cli.kafka_tools.client_configs import java_text
 from barnabas.cli.kafka_tools.properties import switch
 from barnabas.client.consumer.fetcher import ConsumerRecord
+from barnabas.java.numbers import double_text
 
 _COLUMNS: Final = ("print.timestamp", "print.partition", "print.offset", "print.headers", "print.key", "print.value")
 _NEVER: Final = ("print.epoch", "print.delivery")
@@ -34,7 +34,7 @@ def _real(form: str, data: bytes) -> bytes:
     if special := {"nan": b"NaN", "inf": b"Infinity", "-inf": b"-Infinity"}.get(repr(number)):
         return special
     shorter = (float(f"{number:.{digits}g}") for digits in range(1, 10) if form == ">f" and abs(number) < 3e38)
-    return java_text(next((each for each in shorter if struct.pack(form, each) == data), number)).encode()
+    return double_text(next((each for each in shorter if struct.pack(form, each) == data), number)).encode()
 
 
 def _string(data: bytes) -> bytes:

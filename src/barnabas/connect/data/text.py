@@ -13,6 +13,7 @@ from typing import Any, Final
 from barnabas.connect.data.errors import DataError
 from barnabas.connect.data.logical import timestamp_from_millis, to_millis
 from barnabas.connect.data.schema import Schema
+from barnabas.java.numbers import double_text
 
 _FLOAT32: Final = struct.Struct(">f")
 _NUMBER: Final = re.compile(r"[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d{1,9})?", re.ASCII)
@@ -32,17 +33,6 @@ def nearest_float32(value: float) -> float:
     return exact
 
 
-def float_text(value: float) -> str:
-    """`12.5`, `1.0E7`, `NaN` or `-Infinity`."""
-    if value == 0 or 1e-3 <= abs(value) < 1e7:
-        return repr(float(value))
-    number = Decimal(repr(value))
-    if not number.is_finite():
-        return str(number)
-    digits = "".join(map(str, number.as_tuple().digits)).rstrip("0")
-    return f"{'-' * (value < 0)}{digits[0]}.{digits[1:] or 0}E{number.adjusted()}"
-
-
 def parse_number(text: str) -> Decimal | None:
     """None unless the whole text is a decimal number, such as `-12.5` or `1e3`."""
     return Decimal(text) if _NUMBER.fullmatch(text) else None
@@ -60,7 +50,7 @@ def scalar_text(value: Any, schema: Schema | None = None) -> str:
         case int() | Decimal():
             return str(value)
         case float():
-            return float_text(nearest_float32(value) if schema is not None and schema.type == "float32" else value)
+            return double_text(nearest_float32(value) if schema is not None and schema.type == "float32" else value)
         case bytes() | bytearray() | memoryview():
             return b64encode(value).decode()
         case datetime():

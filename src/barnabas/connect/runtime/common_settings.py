@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 from typing import Final, Literal
 
 from barnabas.connect.api import SettingError, Settings, setting
+from barnabas.connect.data import DataError
+from barnabas.connect.transforms.patterns import TopicPattern
 
 _COMMON: Final = "Common"
 _ERRORS: Final = "Error Handling"
 _ONCE: Final = "Exactly Once Support"
 _TOPIC: Final = re.compile(r"(?!\.\.?$)[A-Za-z0-9._-]{1,249}")
-_MATCH_SECONDS: Final = 2.0
 
 
 class CommonSettings(Settings):
@@ -160,12 +162,10 @@ class SinkSettings(CommonSettings):
         return [*named, ("errors.deadletterqueue.topic.name", letters)] if letters else named
 
 
-def compiled(name: str, pattern: str) -> re.Pattern[str]:
+@lru_cache(256)
+def compiled(name: str, pattern: str) -> TopicPattern:
     """The regular expression of this setting. Raises SettingError."""
-    try:
-        return re.compile(pattern)
-    except re.error as error:
-        raise SettingError(name, f"Invalid regex: {error}") from None
+    return TopicPattern(name, pattern)
 
 
 def matches(name: str, pattern: str, topic: str) -> bool:
@@ -173,11 +173,7 @@ def matches(name: str, pattern: str, topic: str) -> bool:
 
     A careless expression can take years, and with `re` no other thread of the worker would run meanwhile.
     """
-    import regex  # noqa: PLC0415 - only connectors with a pattern load it
-
     try:
-        return regex.fullmatch(pattern, topic, timeout=_MATCH_SECONDS, concurrent=True) is not None
-    except regex.error as error:
-        raise SettingError(name, f"Invalid regex: {error}") from None
-    except TimeoutError:
+        return compiled(name, pattern).rewrite(topic) is not None
+    except DataError:
         raise SettingError(name, f"the expression takes too long for the topic {topic}") from None

@@ -23,6 +23,7 @@ from typing import Final, TypeAlias
 
 from barnabas.client.authentication.kafka_opts import as_option, system_property
 from barnabas.client.text_files import UnreadableText, read_text
+from barnabas.java import regexes
 from barnabas.runtime.settings.properties import read_properties
 from barnabas.runtime.settings.provided_values import note_provided
 
@@ -108,9 +109,9 @@ def _directory(parameters: Mapping[str, str], environment: Mapping[str, str]) ->
 
 def _variable(parameters: Mapping[str, str], environment: Mapping[str, str]) -> Lookup:
     try:
-        pattern = re.compile(parameters.get("allowlist.pattern", ".*"))
-    except re.error as error:
-        raise ValueError(f"allowlist.pattern is not a regular expression: {error}") from None
+        pattern = regexes.compiled(parameters.get("allowlist.pattern", ".*"))
+    except ValueError as error:
+        raise ValueError(f"allowlist.pattern: {error}") from None
 
     def value(path: str, key: str, from_request: bool) -> str:
         if path:

@@ -16,6 +16,7 @@ from typing import Any, Final, TypeAlias
 import msgspec
 from msgspec.structs import replace
 
+from barnabas.java.numbers import double_text
 from barnabas.metadata import setting_values
 from barnabas.metadata.setting_values import Limits, limits_of, parse_value
 from barnabas.metadata.topic_configs import check_broker_value
@@ -93,7 +94,7 @@ def value_text(value: Value) -> str | None:
     if isinstance(value, list):
         return ",".join(value)
     if isinstance(value, float):
-        return _java_double(value)
+        return double_text(value)
     return str(value)
 
 
@@ -132,8 +133,3 @@ def _without_gaps(value: Value) -> Value:
     if "" in value:
         raise ValueError("an item is empty; remove the extra comma")
     return list(dict.fromkeys(value))
-
-
-def _java_double(value: float) -> str:
-    text = repr(value)
-    return text.replace("e+", "E").replace("e", "E") if "e" in text else text

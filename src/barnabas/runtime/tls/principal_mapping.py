@@ -14,6 +14,7 @@ import msgspec
 
 from barnabas.client.tls import der
 from barnabas.client.tls.certificates import Certificate
+from barnabas.java import regexes
 
 Subject: TypeAlias = Iterable[Iterable[tuple[str, str | bytes]]]
 """The parts of a name, each with its attributes. A value that Java does not show as text is its DER."""
@@ -34,9 +35,6 @@ _SHORT: Final = dict(_KNOWN.values())
 _ENCODINGS: Final = {0x0C: "utf-8", 0x1E: "utf-16-be"} | dict.fromkeys((0x13, 0x14, 0x16, 0x1B), "latin-1")
 """By tag: UTF8String and BMPString; PrintableString, TeletexString, IA5String and GeneralString."""
 _RULE: Final = re.compile(r"\s*(?:DEFAULT|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?))\s*(?:,|$)")
-_IN_JAVA: Final = re.compile(r"\\(.)|\$(\d+)|\$\{(\w+)\}|\\$")
-"""`$1` and `${name}` are groups, and a backslash escapes the next character."""
-_NAMED_GROUP: Final = re.compile(r"(\\.)|\(\?<(?=[A-Za-z])")
 
 
 def subject_of(certificate: Certificate) -> Subject:
@@ -101,22 +99,10 @@ def parse_rules(text: str) -> Sequence[Rule]:
 
 def _rule(pattern: str, replacement: str, case: str) -> Rule:
     try:
-        compiled = re.compile(_NAMED_GROUP.sub(lambda found: found[1] or "(?P<", pattern), re.ASCII)
-    except re.error as error:
+        compiled = regexes.compiled(pattern)
+        return Rule(compiled, regexes.template(compiled, replacement, lenient=True), case)
+    except ValueError as error:
         raise ValueError(f"RULE:{pattern}/{replacement}/{case}: {error}") from None
-
-    def as_python(found: re.Match[str]) -> str:
-        if found[3] in compiled.groupindex:
-            return f"\\g<{found[3]}>"
-        digits = found[2] or found[3]
-        if digits is None:
-            return (found[1] or "").replace("\\", "\\\\")
-        for length in range(len(found[2] or ""), 0, -1):  # with one group, $10 is that group and a zero
-            if int(digits[:length]) <= compiled.groups:
-                return f"\\g<{int(digits[:length])}>{digits[length:]}"
-        raise ValueError(f"RULE:{pattern}/{replacement}/{case}: there is no group {digits}")
-
-    return Rule(compiled, _IN_JAVA.sub(as_python, replacement), case)
 
 
 def user_name(subject: Subject, rules: Sequence[Rule]) -> str | None:

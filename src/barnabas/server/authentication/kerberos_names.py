@@ -13,14 +13,14 @@ from typing import Final
 
 import msgspec
 
+from barnabas.java import regexes
+
 _RULE: Final = re.compile(
     r"DEFAULT|RULE:\[(?P<parts>\d+):(?P<format>[^\]]*)\](?:\((?P<match>[^)]*)\))?"
     r"(?:s/(?P<old>[^/]*)/(?P<new>[^/]*)/(?P<all>g)?)?/?(?P<case>[LU])?"
 )
 _PRINCIPAL: Final = re.compile("([^/@]*(?:/[^/@]*)?)@([^/@]*)")
 """Kafka refuses principals with more parts, and so `admin/a/b` cannot become `admin`."""
-_IN_JAVA: Final = re.compile(r"\\(.)|\$(\d)")
-"""In a replacement, `$1` is a group, and a backslash escapes the next character."""
 _NOT_SIMPLE: Final = re.compile("[/@]")
 
 
@@ -65,24 +65,11 @@ def _parse(text: str) -> Rule:
     if any(int(number) > parts for number in re.findall(r"\$(\d)", found["format"])):
         raise ValueError(f"{text!r} has more parts than [{parts}:...] says")
     try:
-        rule = Rule(
-            parts,
-            found["format"],
-            None if found["match"] is None else re.compile(found["match"], re.ASCII),
-            None if found["old"] is None else re.compile(found["old"], re.ASCII),
-            _IN_JAVA.sub(_in_python, found["new"] or ""),
-            0 if found["all"] else 1,
-            found["case"] or "",
-        )
-        if rule.old is not None:
-            rule.old.sub(rule.new, "")  # finds a group that does not exist
-    except re.error as error:
+        match, old = (None if each is None else regexes.compiled(each) for each in found.group("match", "old"))
+        new = "" if old is None else regexes.template(old, found["new"], lenient=True)
+    except ValueError as error:
         raise ValueError(f"{text!r}: {error}") from None
-    return rule
-
-
-def _in_python(found: re.Match[str]) -> str:
-    return f"\\g<{found[2]}>" if found[2] else found[1].replace("\\", "\\\\")
+    return Rule(parts, found["format"], match, old, new, 0 if found["all"] else 1, found["case"] or "")
 
 
 def local_name(principal: str, rules: Iterable[Rule], own_realm: str) -> str | None:

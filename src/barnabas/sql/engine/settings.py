@@ -10,6 +10,7 @@ from typing import Any, Final, NamedTuple
 from barnabas.client.cluster import Bootstrap
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.security import SecuritySettings
+from barnabas.java import regexes
 from barnabas.sql.errors import SqlError, did_you_mean
 
 _STREAMS: Final = "ksql.streams."
@@ -75,8 +76,8 @@ def _names(text: str) -> list[str]:
 
 def _patterns(text: str) -> re.Pattern[str]:
     try:
-        return re.compile("|".join(f"(?:{each})" for each in _names(text)))
-    except re.error as error:
+        return regexes.compiled("|".join(f"(?:{each})" for each in _names(text)))
+    except ValueError as error:
         raise ValueError(f"regular expressions with commas between them ({error})") from None
 
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from typing import TYPE_CHECKING, Any
 
+from barnabas.java.dates import DatePattern
 from barnabas.sql.catalog import EventTime, KeyWindow, Source
 from barnabas.sql.errors import EvaluationError
 from barnabas.sql.formats import codec, store_codec
 from barnabas.sql.types import Field
-from barnabas.sql.types.patterns import DatePattern
 from barnabas.streams.serdes import Serde, session_keys, window_keys
 
 if TYPE_CHECKING:

@@ -15,6 +15,7 @@ from typing import Any, Final, TypeAlias
 
 import msgspec
 
+from barnabas.java.numbers import double_text
 from barnabas.sql.types import ArrayType, DecimalType, MapType, SqlType, StructType, text
 from barnabas.sql.types.decimals import EXACT, fitter
 from barnabas.sql.types.model import MAX_PRECISION
@@ -175,7 +176,7 @@ def _string(value: Any) -> Any:
     if value is None or isinstance(value, str):
         return value
     if isinstance(value, float):
-        return text.double_text(value)
+        return double_text(value)
     return base64.b64encode(value).decode() if isinstance(value, bytes) else _json(value).decode()
 
 
@@ -200,7 +201,7 @@ _SIMPLE: Final[dict[str, Convert]] = {
 
 def finite(value: float) -> float | str:
     """JSON has no word for NaN and the infinities, so they are written as strings."""
-    return value if math.isfinite(value) else text.double_text(value)
+    return value if math.isfinite(value) else double_text(value)
 
 
 def from_unscaled(data: bytes, scale: int) -> Decimal:

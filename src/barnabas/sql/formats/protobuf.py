@@ -12,6 +12,7 @@ from typing import Any
 
 from barnabas.client.schemas.protobuf import ProtobufFormat
 from barnabas.client.schemas.schema import WithReferences
+from barnabas.java import times
 from barnabas.sql.formats.conversions import Convert, converter, from_unscaled, matching, to_unscaled
 from barnabas.sql.formats.format import identifier
 from barnabas.sql.formats.protobuf_schemas import (
@@ -26,7 +27,7 @@ from barnabas.sql.formats.protobuf_schemas import (
     schema_of,
 )
 from barnabas.sql.formats.schemas import Budget
-from barnabas.sql.types import BIGINT, NULL, STRING, ArrayType, DecimalType, Field, MapType, SqlType, StructType, times
+from barnabas.sql.types import BIGINT, NULL, STRING, ArrayType, DecimalType, Field, MapType, SqlType, StructType
 
 __all__ = ["reader", "schema_of", "type_of", "writer"]
 

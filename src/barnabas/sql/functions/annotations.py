@@ -11,6 +11,7 @@ from typing import Any
 
 import msgspec
 
+from barnabas.java import times
 from barnabas.sql.errors import EvaluationError
 from barnabas.sql.types import (
     BIGINT,
@@ -29,7 +30,6 @@ from barnabas.sql.types import (
     SqlType,
     StructType,
     is_compound,
-    times,
 )
 from barnabas.sql.types.casts import Convert, unchanged
 from barnabas.sql.types.decimals import fitter

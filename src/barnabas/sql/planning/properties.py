@@ -8,6 +8,7 @@ from typing import Final, Literal
 
 from msgspec.structs import replace
 
+from barnabas.java.dates import DatePattern
 from barnabas.sql.catalog import Column, EventTime, KeyWindow, NewTopic, Source
 from barnabas.sql.errors import SqlError, did_you_mean
 from barnabas.sql.formats import FORMAT_PROPERTIES, Format, check_columns
@@ -15,7 +16,6 @@ from barnabas.sql.language.statements import Properties
 from barnabas.sql.planning.facts import Facts, Topic, flag_property, text_property
 from barnabas.sql.planning.windows import checked_duration
 from barnabas.sql.types import BIGINT, STRING, TIMESTAMP
-from barnabas.sql.types.patterns import DatePattern
 
 OF_RESULTS: Final = frozenset(
     {"KAFKA_TOPIC", "PARTITIONS", "REPLICAS", "RETENTION_MS", "TIMESTAMP", "TIMESTAMP_FORMAT", *FORMAT_PROPERTIES}

@@ -8,9 +8,10 @@ from typing import Any, Final
 
 import msgspec
 
+from barnabas.java.numbers import double_text
 from barnabas.sql.engine.results import Rows
 from barnabas.sql.types import ArrayType, MapType, SqlType, StructType
-from barnabas.sql.types.text import double_text, format_date, format_time, format_timestamp, nullable_writer
+from barnabas.sql.types.text import format_date, format_time, format_timestamp, nullable_writer
 
 Convert = Callable[[Any], Any]
 _CONVERSIONS: Final[dict[str, Convert]] = {

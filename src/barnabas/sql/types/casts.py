@@ -7,11 +7,12 @@ from collections.abc import Callable
 from decimal import ROUND_HALF_UP, Context, Decimal
 from typing import Any
 
+from barnabas.java.numbers import double_text
+from barnabas.java.times import DAY
 from barnabas.sql.errors import EvaluationError, SqlError
 from barnabas.sql.types import text
 from barnabas.sql.types.decimals import fitter
 from barnabas.sql.types.model import BYTES, DOUBLE, NULL, STRING, ArrayType, DecimalType, MapType, SqlType, StructType
-from barnabas.sql.types.times import DAY
 
 Convert = Callable[[Any], Any]
 
@@ -37,7 +38,7 @@ def truncate(value: float, bits: int) -> int:
 
 def exact_decimal(value: float) -> Decimal:
     if not math.isfinite(value):
-        raise EvaluationError(f"{text.double_text(value)} is not a DECIMAL")
+        raise EvaluationError(f"{double_text(value)} is not a DECIMAL")
     return Decimal(repr(value))
 
 

@@ -11,8 +11,9 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
 
+from barnabas.java import times
+from barnabas.java.numbers import double_text
 from barnabas.sql.errors import EvaluationError
-from barnabas.sql.types import times
 from barnabas.sql.types.decimals import decimal_text
 from barnabas.sql.types.model import ArrayType, MapType, SqlType, StructType
 
@@ -23,17 +24,6 @@ _TIME = r"(\d\d)(?::(\d\d)(?::(\d\d)(?:\.(\d{1,9}))?)?)?"
 _DATE_ALONE = re.compile(_DATE, re.ASCII)
 _TIME_ALONE = re.compile(_TIME, re.ASCII)
 _TIMESTAMP = re.compile(rf"{_DATE}(?:[T ](?:{_TIME})?(Z|[+-][\d:]{{2,8}})?)?", re.ASCII)
-
-
-def double_text(value: float) -> str:
-    """Writes a number as Java does: `1.0`, `1.0E7`, `NaN`, `-Infinity`."""
-    if 1e-3 <= abs(value) < 1e7 or value == 0:
-        return repr(value)
-    if not math.isfinite(value):
-        return "NaN" if math.isnan(value) else "Infinity" if value > 0 else "-Infinity"
-    number = Decimal(repr(value))
-    digits = "".join(map(str, number.as_tuple().digits)).rstrip("0")
-    return f"{'-' if value < 0 else ''}{digits[0]}.{digits[1:] or '0'}E{number.adjusted()}"
 
 
 def format_date(days: int) -> str:

@@ -10,7 +10,7 @@ import pytest
 from barnabas.client import Consumer, Producer
 from barnabas.connect import DataError, RetriableError, Sink
 from barnabas.connect.api import Converter
-from barnabas.connect.runtime import common_settings
+from barnabas.connect.transforms import patterns
 from barnabas.testing import embedded
 from tests.support.client.suite import new_topic
 from tests.support.connect.tasks import committed, make_worker, records_of, running, until
@@ -235,7 +235,7 @@ async def test_a_pattern_finds_a_topic_that_comes_later(bootstrap, name, config,
 
 
 async def test_a_pattern_that_would_take_years_fails_only_its_task(bootstrap, config, keeper, monkeypatch):
-    monkeypatch.setattr(common_settings, "_MATCH_SECONDS", 0.05)
+    monkeypatch.setitem(patterns._LIMITS, "timeout", 0.05)
     await new_topic(bootstrap, partitions=1, prefix="a" * 90)
     config |= {"topics": "", "topics.regex": r"(a|a|aa)+\d"}
     async with make_worker(bootstrap, [keeper]) as worker, running(worker, config) as task:

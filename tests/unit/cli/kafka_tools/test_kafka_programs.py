@@ -9,7 +9,6 @@ import pytest
 from barnabas.cli.failures import UsageError
 from barnabas.cli.kafka_tools import translated
 from barnabas.cli.kafka_tools.acls import acls
-from barnabas.cli.kafka_tools.client_configs import java_text
 from barnabas.cli.kafka_tools.command import main
 from barnabas.cli.kafka_tools.configs import configs
 from barnabas.cli.kafka_tools.connection import addresses
@@ -23,6 +22,7 @@ from barnabas.cli.kafka_tools.topics import Topic, topics
 from barnabas.client.admin import ConfigValue, TopicDescription
 from barnabas.client.admin_types import OngoingReassignment, PartitionReplicas
 from barnabas.client.positions import ConsumerRecord
+from barnabas.java.numbers import double_text
 
 PROGRAMS = {
     "acls": acls,
@@ -218,4 +218,4 @@ def test_records_as_kafka_prints_them() -> None:
     [(0.0, "0.0"), (1024, "1024.0"), (0.5, "0.5"), (10_485_760, "1.048576E7"), (1e7, "1.0E7"), (0.0001, "1.0E-4")],
 )
 def test_numbers_as_java_prints_them(number: float, text: str) -> None:
-    assert java_text(number) == text
+    assert double_text(number) == text

@@ -48,7 +48,12 @@ def test_the_first_rule_that_fits_names_the_user(rules: str, name: str | None) -
 
 @pytest.mark.parametrize(
     ("rules", "reason"),
-    [("RULE:a/b", "neither DEFAULT"), ("default", "neither"), ("RULE:(/x/", "unterminated"), ("RULE:a/$1/", "group 1")],
+    [
+        ("RULE:a/b", "neither DEFAULT"),
+        ("default", "neither"),
+        ("RULE:(/x/", "unterminated"),
+        ("RULE:a/$1/", "no group for"),
+    ],
 )
 def test_a_rule_that_cannot_be_used_is_named(rules: str, reason: str) -> None:
     with pytest.raises(ValueError, match=reason):

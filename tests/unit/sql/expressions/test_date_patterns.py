@@ -2,10 +2,10 @@
 
 import pytest
 
+from barnabas.java.dates import DatePattern
+from barnabas.java.times import zone
 from barnabas.sql.errors import EvaluationError
-from barnabas.sql.types.patterns import DatePattern
 from barnabas.sql.types.text import format_timestamp
-from barnabas.sql.types.times import zone
 
 # What DateTimeFormatter of Java 17 wrote for a moment in the US locale, and the moment that it read back, if any.
 FROM_JAVA = [

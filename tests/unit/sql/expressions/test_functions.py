@@ -225,11 +225,11 @@ ARRAY_MAX(ARRAY[ARRAY[1]]) -> does not take
 FORMAT_DATE('soon', 'yyyy') -> 'soon' is not a DATE
 REGEXP_EXTRACT('(', 'a') -> not a regular expression
 REGEXP_EXTRACT('(a{9999}){9999}', 'a') -> repeats too much
-REGEXP_EXTRACT('(a{999})(?i){999}', 'a') -> repeats too much
+REGEXP_EXTRACT('(a{999})(?i){999}', 'a') -> nothing to repeat
 REGEXP_EXTRACT('(a{999})\Q\E{999}', 'a') -> repeats too much
 REGEXP_EXTRACT('((((((((((((((((a)+)+)+)+)+)+)+)+)+)+)+)+)+)+)+)+', 'a') -> repeats too much
 REGEXP_EXTRACT('(a|(?R))', 'a') -> may not have (?R
-REGEXP_EXTRACT('(?x)(a{9999}) {9999}', 'a') -> may not have (?x
+REGEXP_EXTRACT('(?x)(a{9999}) {9999}', 'a') -> repeats too much
 FILTER(ARRAY[1], x => x) -> must give BOOLEAN, but gives INTEGER
 FILTER(ARRAY[1], (x, y) => TRUE) -> a lambda of 2
 REDUCE(ARRAY[0.5], 0, (s, x) => s + x) -> must give INTEGER

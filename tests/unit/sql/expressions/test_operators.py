@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from barnabas.java.numbers import double_text
 from barnabas.sql.errors import Position, SqlError
 from barnabas.sql.expressions import Source, Variable, compile_row, compile_value, constant_value, resolve_type
 from barnabas.sql.language import expressions as tree
@@ -243,4 +244,4 @@ def test_a_type_survives_a_stored_plan():
 def test_every_timestamp_and_double_survives_as_text(millis, number):
     assert text.parse_timestamp(text.format_timestamp(millis)) == millis
     assert text.parse_time(text.format_time(millis)) == millis % 86_400_000
-    assert text.parse_double(text.double_text(number)) == number
+    assert text.parse_double(double_text(number)) == number

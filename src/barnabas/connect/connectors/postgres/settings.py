@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final, Literal
 
 from barnabas.connect.api import SettingError, Settings, setting
+from barnabas.java import regexes
 
 _SERVER, _SLOT, _SELECTION, _SNAPSHOT, _EVENTS, _TYPES, _FLOW = (
     "Server",
@@ -193,9 +194,9 @@ class PostgresSettings(Settings):
         for name, patterns in self._patterns():
             for pattern in patterns:
                 try:
-                    re.compile(pattern)
-                except re.error as error:
-                    raise SettingError(name, f"{pattern} is not a regular expression: {error}") from None
+                    matches([pattern], "")
+                except ValueError as error:
+                    raise SettingError(name, str(error)) from None
 
     @classmethod
     def _unknown(cls, name: str) -> SettingError:
@@ -264,7 +265,7 @@ class PostgresSettings(Settings):
 
 def matches(patterns: Sequence[str], name: str) -> bool:
     """As in Debezium, a pattern must match the whole name, in any case."""
-    return any(re.fullmatch(pattern, name, re.IGNORECASE) for pattern in patterns)
+    return any(regexes.compiled(f"(?id){pattern}", wide=True).fullmatch(name) for pattern in patterns)
 
 
 def _expect(name: str, value: str, pattern: str, advice: str) -> None:

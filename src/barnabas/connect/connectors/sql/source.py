@@ -19,6 +19,7 @@ from barnabas.connect.connectors.sql.database import Database
 from barnabas.connect.connectors.sql.feed import Feed, Position
 from barnabas.connect.connectors.sql.source_settings import SourceSettings
 from barnabas.connect.data import SourceRecord
+from barnabas.java import regexes
 
 _SYSTEM_SCHEMAS: Final = ("information_schema",)
 
@@ -131,7 +132,9 @@ def _chosen(settings: SourceSettings, tables: Iterator[TableName]) -> list[Table
         return settings.folded(name) in (table.name, str(table), f"{database}.{table}")
 
     def is_listed(table: TableName, names: list[str], patterns: list[str]) -> bool:
-        return any(is_named(table, name) for name in names) or any(re.fullmatch(p, str(table)) for p in patterns)
+        return any(is_named(table, name) for name in names) or any(
+            regexes.compiled(p, wide=True).fullmatch(str(table)) for p in patterns
+        )
 
     wanted = settings.table_whitelist, settings.table_include_list
     chosen = [table for table in tables if not any(wanted) or is_listed(table, *wanted)]

@@ -7,6 +7,7 @@ from typing import Final, Literal
 
 from barnabas.connect.api import SettingError, setting
 from barnabas.connect.connectors.sql.database import ConnectionSettings
+from barnabas.java import regexes
 
 _TOKEN: Final = re.compile(r"""--[^\n]*|/\*.*?(?:\*/|$)|'[^']*'|"[^"]*"|`[^`]*`|([\w.]+|[()])""", re.DOTALL)
 _LIMIT: Final = re.compile(r" (limit \d|fetch (first|next) )", re.IGNORECASE)
@@ -90,9 +91,9 @@ class SourceSettings(ConnectionSettings):
         for name, patterns in ("include", self.table_include_list), ("exclude", self.table_exclude_list):
             for pattern in patterns:
                 try:
-                    re.compile(pattern)
-                except re.error as error:
-                    raise SettingError(f"table.{name}.list", f"{pattern} is not a pattern: {error}") from None
+                    regexes.compiled(pattern)
+                except ValueError as error:
+                    raise SettingError(f"table.{name}.list", str(error)) from None
 
 
 def _has_limit(query: str) -> bool:

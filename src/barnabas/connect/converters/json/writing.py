@@ -18,7 +18,8 @@ import msgspec
 from barnabas.connect.data import DECIMAL, DataError, Schema
 from barnabas.connect.data.checks import checker
 from barnabas.connect.data.logical import to_base, unscaled
-from barnabas.connect.data.text import float_text, nearest_float32
+from barnabas.connect.data.text import nearest_float32
+from barnabas.java.numbers import double_text
 
 Shaper: TypeAlias = Callable[[Any], Any]
 """Turns a value into what msgspec must be given. It never changes its argument."""
@@ -164,7 +165,7 @@ def _shape_required(shape: Shaper | None, value: Any) -> Any:
 def _shape_float(value: float) -> Any:
     if 1e-3 <= abs(value) < 1e7 or value == 0:
         return float(value)
-    return msgspec.Raw(float_text(float(value))) if math.isfinite(value) else float_text(value)
+    return msgspec.Raw(double_text(float(value))) if math.isfinite(value) else double_text(value)
 
 
 def _shape_numeric(scale: int, value: Decimal) -> Decimal:

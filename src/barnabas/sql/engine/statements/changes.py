@@ -11,7 +11,6 @@ was first, it is planned again. The steps have this order:
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from typing import Final
 
@@ -21,6 +20,7 @@ from msgspec.structs import replace
 from barnabas.client.admin_types import NewTopic
 from barnabas.client.config_kinds import TOPIC
 from barnabas.client.errors import BrokerError, ClientError, SchemaRegistryError
+from barnabas.java import regexes
 from barnabas.protocol.acls import AclOperation
 from barnabas.protocol.errors import ErrorCode
 from barnabas.service.access.brokers import granted_to
@@ -77,8 +77,8 @@ async def clear(request: Request, patterns: Sequence[str]) -> Entity:
     commands = request.context.commands
     await request.link.require(AclOperation.DELETE, [commands.topic])
     try:
-        matchers = [re.compile(pattern).fullmatch for pattern in patterns]
-    except re.error as error:
+        matchers = [regexes.compiled(pattern).fullmatch for pattern in patterns]
+    except ValueError as error:
         raise SqlError(f"deleteTopicList has a wrong regular expression: {error}.") from None
     async with commands.planning:
         while True:

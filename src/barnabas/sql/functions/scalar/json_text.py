@@ -10,11 +10,12 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any
 
+from barnabas.java.numbers import double_text
 from barnabas.sql.errors import EvaluationError
 from barnabas.sql.functions.limits import bounded, check_size, size_of
 from barnabas.sql.functions.model import Category
 from barnabas.sql.types import DOUBLE, ArrayType, MapType, SqlType, StructType, is_numeric
-from barnabas.sql.types.text import double_text, nullable_writer, writer
+from barnabas.sql.types.text import nullable_writer, writer
 
 define = Category("JSON")
 _STEP = re.compile(r"""\.?\[(?:(-?\d{1,9})|"((?:[^"\\]|\\.)*)"|'([^']*)'|(\w+))\]|\.([^.\[]+)""")

@@ -7,47 +7,20 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
+from barnabas.java import regexes
 from barnabas.sql.errors import EvaluationError, OutOfTime
 from barnabas.sql.functions.limits import ITEM_SIZE, LIMITS, check_size
 from barnabas.sql.functions.model import Category
 from barnabas.sql.functions.scalar.strings import split
 
 define = Category("Regular expressions")
-_ESCAPE = re.compile(r"\\Q.*?(?:\\E|\Z)|\\0[0-3]?[0-7]{1,2}|\\.", re.DOTALL)
-_AS_IN_JAVA = {
-    r"\d": r"\p{Digit}",
-    r"\D": r"\P{Digit}",
-    r"\s": r"\p{Space}",
-    r"\S": r"\P{Space}",
-    r"\w": "[a-zA-Z0-9_]",
-    r"\W": "[^a-zA-Z0-9_]",
-    r"\Z": r"(?=\n?\z)",
-}
-_NOT_IN_JAVA = re.compile(r"\(\?(?:[R&0-9(#]|[+-]\d|P[>&]|[a-zA-Z]*[xV])")
-"""Recursion takes memory without bound, and comments could hide a repeat from the check of its size."""
-_REFERENCE = re.compile(r"\\(?P<escaped>.)|\$(?P<number>\d{1,9})|\$\{(?P<name>\w+)\}|(?P<plain>[^\\$]+)|.", re.DOTALL)
 
 
 @functools.lru_cache(maxsize=64)
 def _compiled(pattern: str) -> Any:
-    from barnabas.protocol.schema_languages.patterns import compiled_with_timeouts  # noqa: PLC0415 - loads `regex`
-
     if len(pattern) > LIMITS.regex_length:
         raise EvaluationError(f"a regular expression may have at most {LIMITS.regex_length:,} characters")
-    if found := _NOT_IN_JAVA.search(_ESCAPE.sub("_", pattern)):
-        raise EvaluationError(f"a regular expression may not have {found[0]}")
-    try:
-        return compiled_with_timeouts(_ESCAPE.sub(_as_in_java, pattern))
-    except ValueError as error:
-        raise EvaluationError(str(error)) from None
-    except RecursionError:
-        raise EvaluationError("the regular expression has too many groups inside each other") from None
-
-
-def _as_in_java(escape: re.Match[str]) -> str:
-    if escape[0].startswith(r"\0") and len(escape[0]) > 2:
-        return rf"\x{int(escape[0][1:], 8):02x}"
-    return _AS_IN_JAVA.get(escape[0], escape[0])
+    return regexes.compiled_with_timeouts(pattern)
 
 
 def _matches(pattern: str, text: str) -> Iterator[Any]:
@@ -114,20 +87,7 @@ def regexp_replace(text: str, pattern: str, replacement: str) -> str:
 @functools.lru_cache(maxsize=16)
 def _template(pattern: str, replacement: str) -> list[str | int]:
     """The replacement as plain texts and numbers of groups."""
-    compiled = _compiled(pattern)
-    parts: list[str | int] = []
-    for found in _REFERENCE.finditer(replacement):
-        digits = found["number"] or ""
-        # With one group, $12 is that group and then a 2.
-        length = max((n for n in range(1, len(digits) + 1) if int(digits[:n]) <= compiled.groups), default=0)
-        if length:
-            parts += [int(digits[:length]), digits[length:]]
-        elif found["name"] in compiled.groupindex:
-            parts.append(compiled.groupindex[found["name"]])
-        elif found["plain"] or found["escaped"]:
-            parts.append(found["plain"] or found["escaped"])
-        else:
-            raise EvaluationError(f"the pattern has no group for {found[0][:100]} in the replacement")
+    parts = regexes.replacement_parts(_compiled(pattern), replacement)
     if len(parts) > 1000:
         raise EvaluationError("the replacement has too many references to groups")
     return parts

@@ -5,11 +5,11 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
+from barnabas.java import times
+from barnabas.java.dates import date_pattern, loose_date_pattern
+from barnabas.java.times import DAY
 from barnabas.sql.functions.model import Category
-from barnabas.sql.types import times
 from barnabas.sql.types.casts import unchanged, wrap_bigint, wrap_integer
-from barnabas.sql.types.patterns import date_pattern, loose_date_pattern
-from barnabas.sql.types.times import DAY
 
 define = Category("Dates and times")
 UNITS = {"MILLISECONDS": 1, "SECONDS": 1000, "MINUTES": 60_000, "HOURS": 3_600_000, "DAYS": DAY}

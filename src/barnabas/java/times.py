@@ -6,13 +6,13 @@ import datetime
 import functools
 import re
 
-from barnabas.sql.errors import EvaluationError
+from barnabas.java.errors import EvaluationError
 
 DAY = 86_400_000
-_EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
-_EPOCH_ORDINAL = _EPOCH.toordinal()
+EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
+_EPOCH_ORDINAL = EPOCH.toordinal()
 _CYCLE_DAYS = 146_097  # the calendar repeats every 400 years, which takes us beyond Python's years 1 to 9999
-_MILLISECOND = datetime.timedelta(milliseconds=1)
+MILLISECOND = datetime.timedelta(milliseconds=1)
 _ZONED_RANGE = (-62_000_000_000_000, 253_000_000_000_000)
 _OFFSET = re.compile(r"(?:GMT|UTC|UT)?([+-])(\d\d?)(?::?(\d\d)(?::?(\d\d))?)?", re.ASCII | re.IGNORECASE)
 
@@ -35,7 +35,7 @@ REGIONS = {
     "Pacific/Auckland": ("New Zealand", "NZST", "NZDT"),
 }
 """The region that a common abbreviation stands for, with its spoken name and its winter and summer abbreviations."""
-_ABBREVIATED = {short: region for region, (_, *shorts) in REGIONS.items() for short in shorts}
+ABBREVIATED = {short: region for region, (_, *shorts) in REGIONS.items() for short in shorts}
 
 
 def calendar_date(days: int) -> tuple[int, int, int]:
@@ -78,10 +78,19 @@ def zone(name: str) -> datetime.tzinfo:
             return datetime.timezone(-offset if match[1] == "-" else offset, name)
     import zoneinfo  # noqa: PLC0415 - most queries name no region
 
-    region = _ABBREVIATED.get(name.upper()) or _regions().get(name.upper())
+    region = ABBREVIATED.get(name.upper()) or _regions().get(name.upper())
     if region is None:
         raise EvaluationError(f"{name[:100]!r} is not a time zone")
     return zoneinfo.ZoneInfo(region)
+
+
+def fixed_zone(name: str) -> datetime.tzinfo:
+    """Like `zone`, but `PST` is winter time and `PDT` is summer time, whatever the date."""
+    if (region := ABBREVIATED.get(name.upper())) is None:
+        return datetime.UTC if name.upper() == "GMT" else zone(name)
+    winter = min(_offset(datetime.datetime(2020, month, 1, tzinfo=zone(name))) for month in (1, 7))
+    is_summer = name.upper() == "BST" or name.upper() != REGIONS[region][1]
+    return datetime.timezone(datetime.timedelta(hours=is_summer, milliseconds=winter))
 
 
 @functools.cache
@@ -108,8 +117,8 @@ def from_local(millis: int, zone: datetime.tzinfo) -> int:
 
 
 def _moment(millis: int) -> datetime.datetime:
-    return _EPOCH + _MILLISECOND * min(max(millis, _ZONED_RANGE[0]), _ZONED_RANGE[1])
+    return EPOCH + MILLISECOND * min(max(millis, _ZONED_RANGE[0]), _ZONED_RANGE[1])
 
 
 def _offset(moment: datetime.datetime) -> int:
-    return (moment.utcoffset() or datetime.timedelta()) // _MILLISECOND
+    return (moment.utcoffset() or datetime.timedelta()) // MILLISECOND

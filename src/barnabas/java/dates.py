@@ -15,9 +15,9 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from barnabas.sql.errors import EvaluationError
-from barnabas.sql.types import times
-from barnabas.sql.types.times import DAY
+from barnabas.java import times
+from barnabas.java.errors import EvaluationError
+from barnabas.java.times import DAY
 
 _MAX_LENGTH = 500
 _MAX_NESTING = 10
@@ -106,6 +106,10 @@ _FIELDS: dict[str, Callable[[_Moment], int]] = {
     "half_day_hour_from_1": lambda m: m.hour % 12 or 12,
     "minute": lambda m: m.minute,
     "second": lambda m: m.second,
+    "iso_year": lambda m: times.zoned(m.millis, m.zone).isocalendar().year,
+    "iso_week": lambda m: times.zoned(m.millis, m.zone).isocalendar().week,
+    "iso_weekday": lambda m: _weekday(m.days - 1),
+    "milli": lambda m: m.milli,
     "nano": lambda m: m.milli * 1_000_000,
     "milli_of_day": lambda m: m.milli_of_day,
     "nano_of_day": lambda m: m.milli_of_day * 1_000_000,
@@ -141,7 +145,7 @@ def _number(letter: str, count: int) -> _Part:
     return _Part(lambda m: f"{get(m):0{count}}", regex, field, read, count)
 
 
-def _loose(letter: str, count: int, *, touches_number: bool) -> _Part:
+def _loose(letter: str, count: int, touches_number: bool) -> _Part:
     """Reads a number of any width and size, or a name of either length."""
     part = _part(letter, count)
     if part.field in _NAMES and not part.digits:
@@ -228,26 +232,26 @@ def _part(letter: str, count: int) -> _Part:
     raise EvaluationError(f"{letter * count} has no meaning in a date pattern. Put plain text in single quotes")
 
 
-def _parts(pattern: str, *, is_loose: bool = False) -> list[_Part]:
+def _parts(pattern: str, field: Callable[[str, int, bool], _Part], reserved: str) -> list[_Part]:
     parts, depth = [], 0
     for match in _TOKEN.finditer(pattern):
         token = match[0]
-        if match[1] and is_loose:
+        if match[1]:
             following = _TOKEN.match(pattern, match.end())
-            touches_number = bool(following and following[1] and _part(following[1], len(following[0])).digits)
-            parts.append(_loose(match[1], len(token), touches_number=touches_number))
-        elif match[1]:
-            parts.append(_part(match[1], len(token)))
+            touches_number = bool(
+                following and following[1] and field(following[1], len(following[0]), True).regex[:2] == r"\d"
+            )
+            parts.append(field(match[1], len(token), touches_number))
+        elif token not in reserved:
+            parts.append(_literal((token[1:-1].replace("''", "'") or "'") if token[0] == "'" else token))
         elif token == "[" and depth < _MAX_NESTING:
             parts.append(_Part(lambda _: "", "["))
             depth += 1
         elif token == "]" and depth:
             parts.append(_Part(lambda _: "", "]"))
             depth -= 1
-        elif token in "'[]{}#":
-            raise EvaluationError(f"the date pattern {pattern!r} has a stray {token}")
         else:
-            parts.append(_literal((token[1:-1].replace("''", "'") or "'") if token[0] == "'" else token))
+            raise EvaluationError(f"the date pattern {pattern!r} has a stray {token}")
     return parts + [_Part(lambda _: "", "]")] * depth
 
 
@@ -266,14 +270,17 @@ def _regex(parts: list[_Part]) -> str:
 class DatePattern:
     """A checked pattern. Making one, and each method, raises EvaluationError for text that it cannot use."""
 
-    _is_loose = False
+    _reserved = "'[]{}#"
 
     def __init__(self, pattern: str) -> None:
         if len(pattern) > _MAX_LENGTH:
             raise EvaluationError(f"a date pattern may have at most {_MAX_LENGTH} characters")
         self._pattern = pattern
-        self._parts = _parts(pattern, is_loose=self._is_loose)
+        self._parts = _parts(pattern, self._field, self._reserved)
         self._read = [part for part in self._parts if part.field]
+
+    def _field(self, letter: str, count: int, touches_number: bool) -> _Part:
+        return _part(letter, count)
 
     @functools.cached_property
     def _regex(self) -> re.Pattern[str]:
@@ -317,7 +324,8 @@ class DatePattern:
 class LooseDatePattern(DatePattern):
     """Reads a date from the start of a text. Surplus days and months run on into the next month or year."""
 
-    _is_loose = True
+    def _field(self, letter: str, count: int, touches_number: bool) -> _Part:
+        return _loose(letter, count, touches_number)
 
     def parse_days(self, text: str) -> int:
         fields = self._fields(self._regex.match(text), text)
@@ -327,6 +335,48 @@ class LooseDatePattern(DatePattern):
             return _days(fields)
         years, month = divmod(fields.get("month", 1) - 1, 12)
         return times.days_of(_year(fields) + years, month + 1, 1) + int(fields.get("day", 1)) - 1
+
+
+class SimpleDatePattern(DatePattern):
+    """A pattern of SimpleDateFormat, or else of Joda-Time. A year of two digits is at most 80 before `this_year`."""
+
+    _reserved = "'"
+
+    def __init__(self, pattern: str, this_year: int, *, joda: bool = False) -> None:
+        self._earliest, self._joda = this_year - 80, joda
+        super().__init__(pattern)
+
+    def _field(self, letter: str, count: int, touches_number: bool) -> _Part:
+        if letter in "zZX":
+            part = _part(letter, min(count, 2 if self._joda else 3))
+            zones = rf"(?:GMT|UTC)?[+-]\d\d(?::?\d\d)?|GMT|UTC|Z|{'|'.join(times.ABBREVIATED)}"
+            return replace(part, regex=zones, read=times.fixed_zone)
+        if letter in "aEG" or (letter in "ML" and count > 2):
+            return _loose(letter, 1 if letter in "aG" else min(count, 4), False)
+        if letter not in "yYMLwWFDduHkKhmsS" + "xe" * self._joda:
+            raise EvaluationError(
+                f"{letter} in {self._pattern} is not a known pattern letter; put text in single quotes"
+            )
+        own = {"S": "milli", "u": "iso_weekday", "e": "iso_weekday", "x": "iso_year"}
+        field = (own | {"Y": "year", "w": "iso_week"} if self._joda else own).get(letter) or _NUMBERS[letter][0]
+        get, start = _FIELDS[field], -2 if letter in "yYx" and count == 2 else 0
+
+        def read(text: str) -> int:
+            number = int(text[:3] if letter == "S" else text)  # Java takes microseconds for milliseconds
+            is_short_year = letter in "yY" and count <= 2 and number < 100
+            return self._earliest + (number - self._earliest) % 100 if is_short_year else number
+
+        regex = rf"\d{{{count}}}" if touches_number else r"\d{1,9}"
+        return _Part(lambda m: f"{get(m):0{count}}"[start:], regex, field, read)
+
+    def parse_millis(self, text: str, zone: datetime.tzinfo = datetime.UTC) -> int:
+        """The text may go on after the pattern has ended. A day or an hour that does not exist is refused."""
+        fields = self._fields(self._regex.match(text), text)
+        times.millis_of(fields.get("hour", 0), 0, 0, 0)
+        days = times.days_of(_year(fields), fields.get("month", 1), fields.get("day", 1))
+        if "day" not in fields:
+            days = _days({"weekday": fields.get("iso_weekday", 7) % 7 + 1} | fields)
+        return times.from_local(days * DAY + _millis(fields) + fields.get("milli", 0), fields.get("zone", zone))
 
 
 date_pattern = functools.lru_cache(maxsize=128)(DatePattern)

@@ -1,0 +1,1 @@
+"""Regular expressions, dates and numbers as Java reads and writes them. Pure."""
