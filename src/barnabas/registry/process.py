@@ -11,13 +11,12 @@ import trio
 
 import barnabas
 from barnabas.client.admin import Admin
-from barnabas.client.admin_types import NewTopic
 from barnabas.client.cluster import Cluster
-from barnabas.client.errors import BrokerError, ClientError
+from barnabas.client.errors import ClientError
 from barnabas.net.addresses import host_port_text
 from barnabas.net.transport import Network
-from barnabas.protocol.errors import ErrorCode
 from barnabas.registry.decisions.decision import Decision
+from barnabas.registry.errors import store_failed
 from barnabas.registry.formats.library import Library, Limits
 from barnabas.registry.log.reader import LogReader
 from barnabas.registry.log.writer import LogWriter
@@ -35,7 +34,7 @@ from barnabas.runtime.http.server import Answer, Handler, HttpLimits, HttpReques
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.service.access.callers import Authority
-from barnabas.service.topics import check_compacted
+from barnabas.service.topic_log import CompactedTopic
 
 if TYPE_CHECKING:
     from barnabas.runtime.tls import TlsListener
@@ -60,8 +59,11 @@ class SchemaLog:
     def state(self) -> State:
         return self.reader.state
 
-    async def catch_up(self) -> object:
-        return await self.reader.catch_up()
+    async def catch_up(self) -> None:
+        try:
+            await self.reader.catch_up()
+        except ClientError as error:
+            raise store_failed(str(error)) from None
 
     async def write(self, decide: Callable[[State], Decision[T]]) -> T:
         return await self.writer.write(decide)
@@ -132,22 +134,13 @@ def _with_probes(metrics: Metrics, ready: trio.Event) -> Callable[[Handler, Http
 
 async def ensure_topic(cluster: Cluster, settings: RegistrySettings) -> None:
     """Create the topic of the schemas, or check the one that exists. Raises ClientError."""
-    found = (await cluster.refresh([settings.topic])).topics.get(settings.topic)
-    if found is not None and not found.error:
-        # Any other name may be a mistake, and compaction would destroy that topic's records.
-        await check_compacted(cluster, settings.topic, may_change=settings.topic == "_schemas")
-        return
-    admin = Admin(cluster)
-    replicas = min(settings.replication_factor, len((await admin.describe_cluster()).brokers))
+    replicas = min(settings.replication_factor, len((await Admin(cluster).describe_cluster()).brokers))
     safety = str(max(1, replicas - 1))  # so that a schema on only one broker is not acknowledged
     configs = {
-        "cleanup.policy": "compact",
         "min.insync.replicas": safety,
         "max.message.bytes": str(max(_USUAL_BYTES, settings.max_characters * _CHARACTER_BYTES)),
     }
     if replicas == -1:
         del configs["min.insync.replicas"]  # the brokers' default goes with their replication factor
-    topic = NewTopic(settings.topic, 1, replicas, configs)
-    created = (await admin.create_topics([topic]))[settings.topic]
-    if isinstance(created, BrokerError) and created.code != ErrorCode.TOPIC_ALREADY_EXISTS:
-        raise created
+    # Any other name may be a mistake, and compaction would destroy that topic's records.
+    await CompactedTopic(settings.topic, 1, replicas, configs).prepare(cluster, may_change=settings.topic == "_schemas")

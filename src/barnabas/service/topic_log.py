@@ -1,4 +1,4 @@
-"""Where Connect and SQL keep their state: in a compacted topic, or for a standalone process in memory."""
+"""Where the services keep their state: in a compacted topic, or for a standalone process in memory."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import Final, Protocol, TypeAlias
 import msgspec
 import trio
 
+from barnabas.client.admin.admin import Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import (
@@ -28,6 +29,7 @@ from barnabas.service.topics import check_compacted, create_if_missing
 
 log = get_logger("barnabas.connect.herder")
 
+TopicPartition: TypeAlias = tuple[str, int]
 Pair: TypeAlias = tuple[bytes, bytes | None]
 Replay: TypeAlias = Callable[[bytes | None, bytes | None, int], None]
 """Takes a record's key, value and offset. Raises ValueError if they make no sense."""
@@ -95,109 +97,214 @@ class CompactedTopic(msgspec.Struct, frozen=True):
     """None means three, or fewer in a smaller cluster."""
     configs: Mapping[str, str]
 
+    async def prepare(self, cluster: Cluster, *, may_change: bool = False) -> None:
+        """Create the topic, or check that it keeps its records. Raises ClientError."""
+        configs = {**self.configs, "cleanup.policy": "compact"}
+        if not await create_if_missing(cluster, self.name, self.partitions, self.replicas, configs):
+            await check_compacted(cluster, self.name, may_change=may_change)
 
-class TopicLog:
-    """Any worker may write, so workers never have to reach each other. A decided append goes like this:
 
-    1. Begin a transaction. All workers share one transactional id, so this ends that of any other worker.
+class RecordsLost(ClientError):
+    """The topic no longer has what was read from it."""
+
+    def __init__(self, topic: str, sign: str = "ends before the offset already read") -> None:
+        super().__init__(f"the topic {topic} has lost records: it {sign}. Restore it, and start the service again")
+
+
+class Overtaken(ClientError):
+    """Another process has written since this one decided."""
+
+
+class Cursor:
+    """How far a topic has been read. It holds no connection."""
+
+    def __init__(self, topic: str) -> None:
+        self.topic: Final = topic
+        self.positions: dict[TopicPartition, int] = {}
+        self._topic_id = b""
+
+    def _check_same_topic(self, cluster: Cluster) -> None:
+        if (found := cluster.view.topics.get(self.topic)) and any(found.topic_id):
+            self._topic_id = self._topic_id or found.topic_id
+            if found.topic_id != self._topic_id:
+                raise RecordsLost(self.topic, "was deleted and created again")
+
+    def _check_ends(self, ends: Mapping[TopicPartition, int], known: Mapping[TopicPartition, int]) -> None:
+        if any(ends.get(place, 0) < offset for place, offset in known.items()):
+            raise RecordsLost(self.topic)
+
+    async def read_to_end(
+        self, cluster: Cluster, apply: Callable[[bytes | None, bytes | None], None], *, anew: bool
+    ) -> None:
+        """Read to the true end, which waits for open transactions: committed records may lie behind one."""
+        places = [(self.topic, number) for number in (await cluster.topic(self.topic)).partitions]
+        ends = {}
+        for place, end in (await Admin(cluster).list_offsets(dict.fromkeys(places, "latest"))).items():
+            if isinstance(end, ClientError):
+                raise end
+            ends[place] = end.offset
+        self._check_same_topic(cluster)
+        self._check_ends(ends, self.positions)
+        if anew:
+            self.positions.clear()
+        if not (ends := {place: end for place, end in ends.items() if end > self.positions.get(place, 0)}):
+            return
+        async with _consumer(cluster, 0.1) as consumer:
+            await consumer.assign({place: self.positions.get(place, "earliest") for place in ends})
+            while any(consumer.position(*place) < end for place, end in ends.items()):
+                if (columns := await consumer.read_columns(max_wait=0.02)) is not None:
+                    for key, value in zip(columns.keys, columns.values, strict=True):
+                        apply(key, value)
+                    self.positions[self.topic, columns.partition] = columns.offsets[-1] + 1
+            self.positions.update({place: consumer.position(*place) for place in ends})
+
+
+class Follower(Cursor):
+    """Replays committed records as they come. Any process may write, so they never have to reach each other:
+
+    1. Begin a transaction. All share one transactional id, so this ends that of any other process.
     2. Read the topic to its end, and decide.
     3. Write the records. If they do not start at that end, somebody else was first: abort, and try again.
     4. Commit. If no answer comes, the next transaction settles the outcome, and the topic then shows it.
     """
 
-    def __init__(self, cluster: Cluster, topic: CompactedTopic, transactional_id: str | None = None) -> None:
-        """With a `transactional_id` the topic must have one partition."""
+    def __init__(self, cluster: Cluster, topic: str) -> None:
+        super().__init__(topic)
+        self.positions = {(topic, 0): 0}
+        self.is_ready = False
+        """Whether all records that existed at the start have been read."""
+        self.in_doubt: Final[dict[int, bool]] = {}
+        """The first offsets of a decision's attempts, and whether each has turned out to be committed."""
         self._cluster: Final = cluster
-        self._topic: Final = topic
-        self._transactional_id: Final = transactional_id
         self._replay: Replay | None = None
-        self._next: dict[tuple[str, int], int] = {}
         self._progress: Final = Changes()
-        self._catching_up: Final = self._new_consumer()
-        self._producer: Final = SupervisedProducer[bytes, bytes | None](
-            cluster, delivery_timeout=cluster.request_timeout
-        )
+        self._catching_up: Final = _consumer(cluster)
         self._reading: Final = trio.Lock()
-        self._writing: Final = trio.StrictFIFOLock()
-        self._in_doubt: Final[dict[int, bool]] = {}
-        """The first offsets of the current decision's attempts, and whether each has turned out to be committed."""
 
-    # Reading
+    @property
+    def next(self) -> int:
+        """The offset up to which the first partition is replayed."""
+        return self.positions[self.topic, 0]
 
     async def follow(self, replay: Replay, task_status: trio.TaskStatus[None]) -> None:
         self._replay = replay
-        self._next = {(self._topic.name, number): 0 for number in range(await self._prepare_topic())}
-        async with self._producer, self._catching_up, self._new_consumer() as following:
+        async with self._catching_up, _consumer(self._cluster) as following:
             await self.catch_up()
+            self.is_ready = True
             task_status.started()
             while True:
                 try:
-                    await following.assign(self._next)
+                    await following.assign(self.positions)
                     async for records in following.batches():
                         self._take(records)
-                except UnreadableRecords:
-                    raise
+                except UnreadableRecords as error:
+                    self._damaged(error)
                 except ClientError as error:
-                    log.warning("a topic of the workers cannot be read", topic=self._topic.name, reason=str(error))
+                    log.warning("a service's topic cannot be read", topic=self.topic, reason=str(error))
                     await trio.sleep(_PAUSE)
 
     async def catch_up(self) -> None:
         consumer = self._catching_up
-        ends = await consumer.offsets(dict.fromkeys(self._next, "latest"))
+        known = dict(self.positions)  # the other consumer may read on while the broker's answer is on its way
+        ends = await consumer.offsets(dict.fromkeys(known, "latest"))
+        self._check_same_topic(self._cluster)
+        self._check_ends(ends, known)
         async with self._reading:
-            if behind := {place: offset for place, offset in self._next.items() if offset < ends[place]}:
-                await consumer.assign(behind, stop_at_end=True)
-                async for records in consumer.batches():
-                    self._take(records)
+            while behind := {place: offset for place, offset in self.positions.items() if offset < ends[place]}:
+                try:
+                    await consumer.assign(behind, stop_at_end=True)
+                    async for records in consumer.batches():
+                        self._take(records)
+                except UnreadableRecords as error:
+                    self._damaged(error)
+                    continue
                 for place in behind:  # markers and aborted records may follow the last one
-                    self._next[place] = max(self._next[place], consumer.position(*place))
+                    self.positions[place] = max(self.positions[place], consumer.position(*place))
+                self._progress.announce()
+                return
 
-    def _new_consumer(self) -> Consumer[bytes | None, bytes | None]:
-        return Consumer(self._cluster, isolation_level="read_committed", auto_offset_reset="earliest", fetch_max_wait=5)
+    async def wait_for(self, offset: int) -> None:
+        """Until the first partition's record at this offset is replayed."""
+        await self._progress.until(lambda: self.next > offset)
+
+    async def send_at_end(
+        self, producer: Producer[bytes, bytes | None], pairs: Iterable[Pair], timestamp: int | None = None
+    ) -> list[int]:
+        """Step 3, with no `await` since the decision. Returns the records' offsets."""
+        end = self.next
+        receipts = [
+            await producer.send_soon(self.topic, value, key=key, partition=0, timestamp=timestamp)
+            for key, value in pairs
+        ]
+        offsets = [(await receipt.wait()).offset for receipt in receipts]
+        self._check_same_topic(self._cluster)
+        self._check_start(offsets[0], end)
+        return offsets
+
+    def _check_start(self, first: int, end: int) -> None:
+        if first != end:
+            raise RecordsLost(self.topic) if first < end else Overtaken(f"{self.topic} has newer records")
 
     def _take(self, records: Iterable[ConsumerRecord[bytes | None, bytes | None]]) -> None:
         assert self._replay is not None
+        self._check_same_topic(self._cluster)
         for record in records:
             place = (record.topic, record.partition)
-            if record.offset < self._next[place]:
+            if record.offset < self.positions[place]:
                 continue  # the other consumer has read it
-            self._next[place] = record.offset + 1
-            if record.offset in self._in_doubt:
-                self._in_doubt[record.offset] = True
+            self.positions[place] = record.offset + 1
+            if record.offset in self.in_doubt:
+                self.in_doubt[record.offset] = True
             try:
                 self._replay(record.key, record.value, record.offset)
             except ValueError as error:
-                log.warning("record skipped", topic=record.topic, offset=record.offset, reason=str(error))
+                self._skip(record.offset, error)
         self._progress.announce()
 
-    async def _prepare_topic(self) -> int:
-        """Create the topic if it is missing, and check it. Returns its number of partitions."""
-        topic, name = self._topic, self._topic.name
-        configs = {**topic.configs, "cleanup.policy": "compact"}
-        if not await create_if_missing(self._cluster, name, topic.partitions, topic.replicas, configs):
-            await check_compacted(self._cluster, name)
+    def _skip(self, offset: int, error: Exception) -> None:
+        log.warning("record skipped", topic=self.topic, offset=offset, reason=str(error))
+
+    def _damaged(self, error: UnreadableRecords) -> None:
+        raise error
+
+
+class TopicLog(Follower):
+    """A `Log` that creates its topic, and has its own producers."""
+
+    def __init__(self, cluster: Cluster, topic: CompactedTopic, transactional_id: str | None = None) -> None:
+        """With a `transactional_id` the topic must have one partition."""
+        super().__init__(cluster, topic.name)
+        self._wanted: Final = topic
+        self._transactional_id: Final = transactional_id
+        self._producer: Final = SupervisedProducer[bytes, bytes | None](
+            cluster, delivery_timeout=cluster.request_timeout
+        )
+        self._writing: Final = trio.StrictFIFOLock()
+
+    async def follow(self, replay: Replay, task_status: trio.TaskStatus[None]) -> None:
+        await self._wanted.prepare(self._cluster)
         partitions = await self._count_partitions()
         if self._transactional_id is not None and partitions != 1:
-            raise ConfigurationError(f"the topic {name} must have one partition, and has {partitions}")
-        return partitions
+            raise ConfigurationError(f"the topic {self.topic} must have one partition, and has {partitions}")
+        self.positions = {(self.topic, number): 0 for number in range(partitions)}
+        async with self._producer:
+            await super().follow(replay, task_status)
 
     async def _count_partitions(self) -> int:
-        backoff = self._cluster.backoff(f"waiting for the topic {self._topic.name}")
+        backoff = self._cluster.backoff(f"waiting for the topic {self.topic}")
         while True:
             try:
-                return len((await self._cluster.topic(self._topic.name)).partitions)
+                return len((await self._cluster.topic(self.topic)).partitions)
             except BrokerError as error:
                 if error.code != ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
                     raise
                 await backoff.wait(error)
 
-    # Writing
-
     async def append(self, pairs: Sequence[Pair]) -> None:
-        receipts = [await self._producer.send_soon(self._topic.name, value, key=key) for key, value in pairs]
+        receipts = [await self._producer.send_soon(self.topic, value, key=key) for key, value in pairs]
         written = [await receipt.wait() for receipt in receipts]
         ends = {(each.topic, each.partition): each.offset for each in written}
-        await self._progress.until(lambda: all(self._next.get(place, end + 1) > end for place, end in ends.items()))
+        await self._progress.until(lambda: all(self.positions.get(place, end + 1) > end for place, end in ends.items()))
 
     async def append_decided(self, decide: Callable[[], Sequence[Pair]]) -> None:
         """Tries until it is cancelled, unless the brokers refuse for good."""
@@ -205,7 +312,7 @@ class TopicLog:
             await self.catch_up()
             if not decide():  # most refusals and idle decisions need no transaction
                 return
-            self._in_doubt.clear()
+            self.in_doubt.clear()
             backoff = _FIRST_BACKOFF
             while not await self._attempt(decide):
                 await trio.sleep(backoff * (1 + self._cluster.rng.random()))
@@ -219,35 +326,24 @@ class TopicLog:
         try:
             async with producer, producer.transaction():
                 await self.catch_up()
-                if any(self._in_doubt.values()) or not (pairs := decide()):
+                if any(self.in_doubt.values()) or not (pairs := decide()):
                     return True
-                last = await self._send_at_end(producer, pairs)
+                offsets = await self.send_at_end(producer, pairs)
+                self.in_doubt[offsets[0]] = False
         except ClientError as error:
             if not _may_succeed_later(error):
                 raise
-            log.debug("a change is tried again", topic=self._topic.name, reason=str(error))
+            log.debug("a change is tried again", topic=self.topic, reason=str(error))
             return False
-        await self._progress.until(lambda: self._next[self._topic.name, 0] > last)
+        await self.wait_for(offsets[-1])
         return True
 
-    async def _send_at_end(self, producer: Producer[bytes, bytes | None], pairs: Sequence[Pair]) -> int:
-        """Returns the last record's offset."""
-        name, end = self._topic.name, self._next[self._topic.name, 0]
-        receipts = [await producer.send_soon(name, value, key=key, partition=0) for key, value in pairs]
-        offsets = [(await receipt.wait()).offset for receipt in receipts]
-        if offsets[0] < end:
-            raise ConfigurationError(f"the topic {name} has lost records. If it was deleted, start the workers again")
-        if offsets[0] > end:
-            raise _Overtaken(f"{name} has newer records")
-        self._in_doubt[end] = False
-        return offsets[-1]
 
-
-class _Overtaken(ClientError):
-    """Another worker has written since this one decided."""
+def _consumer(cluster: Cluster, wait: float = 5) -> Consumer[bytes | None, bytes | None]:
+    return Consumer(cluster, isolation_level="read_committed", auto_offset_reset="earliest", fetch_max_wait=wait)
 
 
 def _may_succeed_later(error: ClientError) -> bool:
     if isinstance(error, BrokerError):
         return error.code in _FENCED or may_pass(error.code)
-    return not isinstance(error, ConfigurationError | AuthenticationFailed)
+    return not isinstance(error, ConfigurationError | AuthenticationFailed | RecordsLost)

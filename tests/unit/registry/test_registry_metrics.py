@@ -63,7 +63,7 @@ def test_the_page_tells_what_was_read() -> None:
     assert "barnabas_registry_applied_offset -1.0\n" in metrics.render().decode()
     for subject in ("a", "b"):
         reader.state.replay(SchemaVersion(Subject.read(subject), 1, 7, Schema('"int"')))
-    reader.next, reader.skipped, reader.is_ready = 12, 3, True
+    reader.positions["_schemas", 0], reader.skipped, reader.is_ready = 12, 3, True
     page = metrics.render().decode()
     assert "barnabas_registry_subjects 2.0\n" in page
     assert "barnabas_registry_schemas 1.0\n" in page

@@ -1,21 +1,13 @@
 """Writes decisions to `_schemas`, one at a time, from any node of the registry. No leader is elected.
 
-    1. Begin a transaction. All nodes share one transactional id, so this aborts any other node's open transaction.
-    2. Read the log to its end, and decide.
-    3. Write the records. They must start exactly at that end. If not, another writer was first: abort and try again.
-    4. Commit, and answer once the records have been read back.
-
-So every decision sees all decisions committed before it, and no id is given out twice. Step 3 also protects against
-unexpected responses or writes from an old partition leader or from another registry.
-
-If a commit gets no response, its outcome is unknown. The next transaction settles it, and the log then shows the
-result.
+It follows the steps of `service.topic_log.Follower`, so every decision sees all that were committed before it, and no
+id is given out twice. Schemas often come in bursts, so it keeps its producer between decisions.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeVar
 
@@ -29,7 +21,7 @@ from barnabas.registry.decisions.decision import Decision
 from barnabas.registry.errors import RegistryError, store_failed, timed_out, too_large
 from barnabas.registry.log.reader import LogReader
 from barnabas.registry.long_work import LongWork, Results
-from barnabas.registry.records import LastIds, Record, encode
+from barnabas.registry.records import LastIds, encode
 from barnabas.registry.state import State
 from barnabas.registry.workers import Workers
 
@@ -50,10 +42,6 @@ _REFUSALS: Final = frozenset(
 )
 """Broker errors that do not go away by themselves."""
 _TOO_LARGE: Final = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE)
-
-
-class _Overtaken(Exception):
-    """Another node wrote first, or the outcome is unknown. Try again with a new producer."""
 
 
 @dataclass(slots=True, eq=False)
@@ -126,7 +114,7 @@ class LogWriter:
             finally:
                 job.abandoned = True
                 if job.tried is not None:
-                    self._reader.expected.discard(job.tried)
+                    self._reader.in_doubt.pop(job.tried, None)
         if scope.cancelled_caught:
             raise timed_out(job.trouble or "the brokers do not answer")
         if job.error is not None:
@@ -158,7 +146,7 @@ class LogWriter:
                         job.done.set()
                         waiting = None
                         job = await self._jobs.receive()
-            except (_Overtaken, ClientError, RegistryError) as error:
+            except (ClientError, RegistryError) as error:
                 job.trouble = str(error)
                 job.error = None if job.tried is not None else _refusal(error)
                 if job.error is not None:
@@ -174,11 +162,11 @@ class LogWriter:
         )
 
     async def _carry_out(self, job: _Job, producer: Producer[bytes, bytes | None]) -> None:
-        """Raises _Overtaken or ClientError if it must be tried again, with another producer."""
+        """Raises ClientError if it must be tried again, with another producer."""
         reader, began = self._reader, trio.current_time()
         await producer.begin_transaction()
-        end = await reader.catch_up()
-        if job.tried is not None and job.tried not in reader.expected:
+        await reader.catch_up()
+        if job.tried is not None and reader.in_doubt.get(job.tried, True):
             await producer.abort_transaction()  # the unanswered commit did succeed
             return
         decision: Decision[Any] | RegistryError
@@ -194,12 +182,14 @@ class LogWriter:
         records = () if isinstance(decision, RegistryError) else decision.records
         # A refusal also depends on the state that was read. Write a record for it too, to prove that the log had
         # nothing newer.
-        first, last = await self._append(records or [LastIds(dict(reader.state.last_ids))], producer)
-        if first != end:
+        pairs = map(encode, records or [LastIds(dict(reader.state.last_ids))])
+        try:
+            offsets = await reader.send_at_end(producer, pairs, self._now_ms())
+        except ClientError:
             await producer.abort_transaction()
-            raise _Overtaken("others write too")
+            raise
         if job.tried is not None:
-            reader.expected.discard(job.tried)
+            reader.in_doubt.pop(job.tried, None)
             job.tried = None
         if isinstance(decision, RegistryError):
             job.error = decision
@@ -208,24 +198,11 @@ class LogWriter:
         if not records:
             await producer.abort_transaction()
             return
-        job.tried = first
-        reader.expected.add(first)
+        job.tried = offsets[0]
+        reader.in_doubt[job.tried] = False
         await producer.commit_transaction()
-        await reader.wait_for(last)
+        await reader.wait_for(offsets[-1])
         self._usual_time = min((self._usual_time + trio.current_time() - began) / 2, _LONGEST_USUAL)
-
-    async def _append(self, records: Sequence[Record], producer: Producer[bytes, bytes | None]) -> tuple[int, int]:
-        """Write the records. Returns the offsets of the first and the last one."""
-        topic, partition = self._reader.place
-        receipts, now = [], self._now_ms()
-        try:
-            for key, value in map(encode, records):
-                receipts.append(await producer.send_soon(topic, value, key=key, partition=partition, timestamp=now))
-            offsets = [(await receipt.wait()).offset for receipt in receipts]
-        except ClientError:
-            await producer.abort_transaction()
-            raise
-        return offsets[0], offsets[-1]
 
 
 def _refusal(error: Exception) -> RegistryError | None:

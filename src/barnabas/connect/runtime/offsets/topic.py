@@ -12,15 +12,13 @@ from typing import Final
 
 import trio
 
-from barnabas.client.admin.admin import Admin
 from barnabas.client.cluster import Cluster
-from barnabas.client.consumer.consumer import Consumer
-from barnabas.client.errors import ClientError, ConfigurationError
+from barnabas.client.errors import ConfigurationError
 from barnabas.client.producer.producer import Producer, SupervisedProducer
-from barnabas.connect.api import FatalError, Offsets, Place
+from barnabas.connect.api import FatalError, Offsets
 from barnabas.connect.runtime.offsets.table import OffsetStore, OffsetTable
 from barnabas.connect.runtime.settings import WorkerSettings
-from barnabas.service.topics import check_compacted, create_if_missing
+from barnabas.service.topic_log import CompactedTopic, Cursor
 
 _TRUSTED_SECONDS: Final = 60.0
 """Far less than any `delete.retention.ms` with which a compacted topic can be read."""
@@ -39,7 +37,7 @@ class TopicStore:
         self._connect: Final = connect
         self._behind: Final = behind
         self._table: Final = OffsetTable()
-        self._positions: Final[dict[Place, int]] = {}
+        self._cursor: Final = Cursor(topic)
         self._reading: Final = trio.Lock()
         self._read_at = -inf
         self._exists = False
@@ -49,49 +47,24 @@ class TopicStore:
         if self._exists:
             return
         settings = self._settings
-        configs = {**settings.offset_topic_configs, "cleanup.policy": "compact"}
         size = (settings.offset_storage_partitions, settings.offset_storage_replication_factor)
         async with self._connect("admin") as cluster:
-            if not await create_if_missing(cluster, self._topic, *size, configs):
-                try:
-                    await check_compacted(cluster, self._topic)
-                except ConfigurationError as error:
-                    raise FatalError(str(error)) from None
+            try:
+                await CompactedTopic(self._topic, *size, settings.offset_topic_configs).prepare(cluster)
+            except ConfigurationError as error:
+                raise FatalError(str(error)) from None
         self._exists = True
 
     async def read(self, connector: str, *, strict: bool = True) -> Offsets:
         await self.create()
         offsets = Offsets() if self._behind is None else await self._behind.read(connector, strict=strict)
         async with self._reading, self._connect("consumer") as cluster:
-            if (now := trio.current_time()) > self._read_at + _TRUSTED_SECONDS:
+            if anew := (now := trio.current_time()) > self._read_at + _TRUSTED_SECONDS:
                 self._table.forget_values()
-                self._positions.clear()
-            await self._read_to_end(cluster)
+            await self._cursor.read_to_end(cluster, self._table.apply, anew=anew)
             self._read_at = now
             offsets.update(self._table.offsets(connector, strict=strict))
         return offsets
-
-    async def _read_to_end(self, cluster: Cluster) -> None:
-        """Read to the true end, which waits for open transactions: committed offsets may lie behind one."""
-        places = [(self._topic, number) for number in (await cluster.topic(self._topic)).partitions]
-        ends = {}
-        for place, end in (await Admin(cluster).list_offsets(dict.fromkeys(places, "latest"))).items():
-            if isinstance(end, ClientError):
-                raise end
-            if end.offset > self._positions.get(place, 0):
-                ends[place] = end.offset
-        if not ends:
-            return
-        async with Consumer(
-            cluster, isolation_level="read_committed", auto_offset_reset="earliest", fetch_max_wait=0.1
-        ) as consumer:
-            await consumer.assign({place: self._positions.get(place, "earliest") for place in ends})
-            while any(consumer.position(*place) < end for place, end in ends.items()):
-                if (columns := await consumer.read_columns(max_wait=0.02)) is not None:
-                    for key, value in zip(columns.keys, columns.values, strict=True):
-                        self._table.apply(key, value)
-                    self._positions[self._topic, columns.partition] = columns.offsets[-1] + 1
-            self._positions.update({place: consumer.position(*place) for place in ends})
 
     async def write(self, connector: str, offsets: Offsets) -> None:
         async with (

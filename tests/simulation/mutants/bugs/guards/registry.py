@@ -10,21 +10,9 @@ from barnabas.registry.decisions import search
 from barnabas.registry.formats.library import Library
 from barnabas.registry.log.reader import LogReader
 from barnabas.registry.log.writer import LogWriter
+from barnabas.service.topic_log import Cursor, Follower
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 from tests.simulation.scripted.registry import one_registry, registry
-
-
-class _AnyEnd(int):
-    """An end of the log that every offset matches."""
-
-    def __ne__(self, other: object) -> bool:
-        return False
-
-    __hash__ = int.__hash__
-
-
-async def _write_anywhere(original: Callable[..., Any], reader: LogReader) -> int:
-    return _AnyEnd(await original(reader))
 
 
 def _own_id(original: Callable[..., Any], writer: LogWriter) -> Any:
@@ -55,14 +43,14 @@ def _first_texts(original: Callable[..., Any], library: Library, state: Any, sub
     return vars(library).setdefault("texts", {}).setdefault(schema, original(library, state, subject, schema))
 
 
-def _with_latest_offset(original: Callable[..., Any], reader: LogReader, end: int, known: int) -> None:
-    original(reader, end, reader.next)
+def _with_latest_offset(original: Callable[..., Any], reader: LogReader, ends: Any, known: Any) -> None:
+    original(reader, ends, reader.positions)
 
 
 MUTANTS: Final = (
     Mutant(
         "the registry compares the end of its log with what it has read since it asked",
-        (wrapped(LogReader, "_check_end", _with_latest_offset),),
+        (wrapped(Cursor, "_check_ends", _with_latest_offset),),
         promise="a healthy registry answers: .* ends before the offset",
         seed=1,
         alone=one_registry.write_while_a_node_catches_up,
@@ -94,14 +82,14 @@ MUTANTS: Final = (
     ),
     Mutant(
         "nodes of the registry write at the same time, wherever their records come",
-        (wrapped(LogWriter, "_new_producer", _own_id), wrapped(LogReader, "catch_up", _write_anywhere)),
+        (wrapped(LogWriter, "_new_producer", _own_id), Patch(Follower, "_check_start", lambda *_: None)),
         promise="was given out for .*, and again",
         seed=1,
         alone=registry.run_seed,
     ),
     Mutant(
         "the registry answers before its node has read the change back",
-        (Patch(LogReader, "wait_for", _do_not_wait),),
+        (Patch(Follower, "wait_for", _do_not_wait),),
         promise="gave out id .*, and does not know it",
         seed=18,
         alone=one_registry.read_after_a_change,
