@@ -9,7 +9,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from datetime import UTC, datetime
 from pathlib import Path
 
-import httpx
+import httpx2
 from generator import Generator, Line
 
 
@@ -18,7 +18,7 @@ class Feed:
         self.sent: Counter[str] = Counter()
         """The events of each source so far."""
         self._folder, self._webhook = folder, webhook
-        self._http = httpx.Client(headers={"Authorization": f"Bearer {token}"}, timeout=30, trust_env=False)
+        self._http = httpx2.Client(headers={"Authorization": f"Bearer {token}"}, timeout=30, trust_env=False)
         self._posters = ThreadPoolExecutor(16)
         self._posts: list[Future[None]] = []
         self._closed = threading.Event()
@@ -53,8 +53,8 @@ class Feed:
             try:
                 self._http.post(self._webhook, content=body, headers=headers).raise_for_status()
                 return
-            except httpx.HTTPError as error:
-                if isinstance(error, httpx.HTTPStatusError) and error.response.is_client_error:
+            except httpx2.HTTPError as error:
+                if isinstance(error, httpx2.HTTPStatusError) and error.response.is_client_error:
                     raise
                 self._closed.wait(1)
 

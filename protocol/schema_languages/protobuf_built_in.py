@@ -1,13 +1,14 @@
-"""Reads the built-in Protobuf files from the packages of their makers.
+"""Reads the built-in Protobuf files.
 
 google/protobuf/*   protobuf
 google/type/*       googleapis-common-protos
-confluent/*         confluent-kafka
+confluent/*         schema/confluent.json
 """
 
 from __future__ import annotations
 
 import ast
+import json
 from collections.abc import Iterator
 from functools import cache
 from importlib.util import find_spec
@@ -29,13 +30,18 @@ def built_in(name: str) -> FileDescriptorProto | None:
 
 
 def _compiled(name: str) -> bytes | None:
-    module = name.removesuffix(".proto") + "_pb2.py"
-    if name.startswith("google/"):
-        paths = [folder.parent / module for folder in _folders("google")]
-    else:  # the name of one folder differs between releases
-        modules = [module.replace("/types/", "/type/"), module.replace("/type/", "/types/")]
-        paths = [folder / "schema_registry" / each for folder in _folders("confluent_kafka") for each in modules]
+    if name.startswith("confluent/"):
+        return _of_confluent(name.replace("/types/", "/type/"))
+    paths = [folder.parent / (name.removesuffix(".proto") + "_pb2.py") for folder in _folders("google")]
     return next((data for path in paths if path.is_file() and (data := _read(path)) is not None), None)
+
+
+@cache
+def _of_confluent(name: str) -> bytes:
+    from google.protobuf.json_format import ParseDict  # noqa: PLC0415 - few schemas import these
+
+    files = json.loads(Path(__file__).with_name("schema").joinpath("confluent.json").read_bytes())
+    return ParseDict(files[name], FileDescriptorProto()).SerializeToString()
 
 
 def _folders(package: str) -> Iterator[Path]:
@@ -45,7 +51,7 @@ def _folders(package: str) -> Iterator[Path]:
 
 @cache
 def _read(module: Path) -> bytes | None:
-    """The file inside a generated module. Importing Confluent's would load its whole client, and need its extras."""
+    """The file inside a generated module. An import would also add it to the program's own pool."""
     for node in ast.walk(ast.parse(module.read_bytes())):
         match node:
             case ast.Call(func=ast.Attribute(attr="AddSerializedFile"), args=[ast.Constant(value=bytes(data))]):

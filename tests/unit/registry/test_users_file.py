@@ -1,10 +1,12 @@
 """The registry's users file, as Confluent's registry reads it, and the settings that name it."""
 
 import base64
+import sys
 
 import pytest
 
 from barnabas.registry.settings import read_settings
+from barnabas.service.access import passwords
 from barnabas.service.access.credentials import Credentials
 from barnabas.service.access.users_file import has_password, read_users
 from barnabas.service.sources import provided
@@ -97,3 +99,13 @@ def test_config_providers(monkeypatch, prefix):
         provided(given, "kafkastore.")
     monkeypatch.setenv("WHERE_KAFKA_IS", "b:1")
     assert read_settings(provided(given, "kafkastore.")).bootstrap == "b:1"
+
+
+@pytest.mark.parametrize("missing", ["passlib", "libcrypt"])
+def test_crypt_needs_only_one_library(missing, monkeypatch):
+    if missing == "passlib":
+        monkeypatch.setitem(sys.modules, "passlib.hash", None)
+    else:
+        monkeypatch.setattr(passwords, "_system_crypt", lambda: None)
+    password = passwords.parse_password("CRYPT:annYgPvQx.Avs")
+    assert [password.matches("grö,ße"), password.matches("other")] == [True, False]

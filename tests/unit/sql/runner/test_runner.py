@@ -145,7 +145,7 @@ def test_a_type_made_of_types_cannot_grow_without_limit(grown, times):
 
 def test_the_runner_starts_without_an_event_loop_or_the_libraries_of_other_formats():
     program = f"""import sys; from barnabas.sql import runner; runner.run({SQL!r}, runner.read_inputs(b'''{INPUT}'''))
-print(sorted(sys.modules.keys() & {{"trio", "fastavro", "google.protobuf", "httpx"}}))"""
+print(sorted(sys.modules.keys() & {{"trio", "fastavro", "google.protobuf", "httpx2"}}))"""
     assert subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout == "[]\n"
 
 

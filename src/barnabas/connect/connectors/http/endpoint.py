@@ -5,12 +5,11 @@ from __future__ import annotations
 import re
 import time
 from base64 import b64encode
-from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from email.utils import mktime_tz, parsedate_tz
-from typing import Any, Final, cast
+from typing import Any, Final
 
-import httpx
+import httpx2
 import msgspec
 import trio
 
@@ -38,19 +37,19 @@ class _Token(msgspec.Struct):
 class Endpoint:
     def __init__(self, settings: HttpSinkSettings) -> None:
         self._settings: Final = settings
-        self._host: Final = httpx.URL(settings.http_api_url).host
+        self._host: Final = httpx2.URL(settings.http_api_url).host
         """Messages name only the host, because the path of a webhook is often its secret."""
         kind = "application/json" if settings.request_body_format == "json" else "text/plain; charset=utf-8"
-        self._headers: Final = httpx.Headers({"Content-Type": kind, "Accept-Encoding": "identity"})
+        self._headers: Final = httpx2.Headers({"Content-Type": kind, "Accept-Encoding": "identity"})
         self._headers.update(settings.header_pairs())
         if settings.auth_type == "BASIC":
             self._headers["Authorization"] = _basic(settings.connection_user, settings.connection_password)
         elif settings.auth_type == "BEARER":
             self._headers["Authorization"] = f"Bearer {settings.bearer_token}"
         proxy = host_port_text(settings.http_proxy_host.strip("[]"), settings.http_proxy_port)
-        self._client: Final = httpx.AsyncClient(
+        self._client: Final = httpx2.AsyncClient(
             verify=context_of_properties(settings.tls_properties()),
-            timeout=httpx.Timeout(None, connect=settings.http_connect_timeout_ms / 1000),
+            timeout=httpx2.Timeout(None, connect=settings.http_connect_timeout_ms / 1000),
             proxy=f"http://{proxy}" if settings.http_proxy_host else None,
             trust_env=False,
         )
@@ -105,17 +104,17 @@ class Endpoint:
             with trio.fail_after(self._settings.http_request_timeout_ms / 1000):
                 async with (
                     self._client.stream(method, url, **request) as response,
-                    aclosing(cast("AsyncGenerator[bytes, None]", response.aiter_raw())) as pieces,
+                    aclosing(response.aiter_raw()) as pieces,
                 ):
                     async for piece in pieces:
                         body += piece
                         if len(body) > _MOST_READ:
                             break
-        except httpx.InvalidURL as error:
+        except httpx2.InvalidURL as error:
             raise DataError(f"the record makes no valid URL: {error}") from None
-        except (httpx.TransportError, trio.TooSlowError, OSError) as error:
+        except (httpx2.TransportError, trio.TooSlowError, OSError) as error:
             if needs_body or response is None or not response.is_success:
-                raise RetriableError(f"{httpx.URL(url).host} gave no answer: {_reason(error)}") from None
+                raise RetriableError(f"{httpx2.URL(url).host} gave no answer: {_reason(error)}") from None
         return _Answer(response.status_code, response.headers.get("Retry-After", ""), body)
 
 
@@ -132,7 +131,7 @@ def retry_after(header: str, now: float) -> float | None:
 
 
 def _reason(error: BaseException) -> str:
-    """On trio, httpx's error for a refused certificate has no text. One of its causes has."""
+    """On trio, httpx2's error for a refused certificate has no text. One of its causes has."""
     cause: BaseException | None = error
     while cause is not None and not str(cause):
         cause = cause.__cause__ or cause.__context__

@@ -117,7 +117,7 @@ class HttpSinkSettings(Settings):
 
 
 def _has_login(url: str) -> bool:
-    """httpx would send it in place of any other."""
+    """httpx2 would send it in place of any other."""
     parts = urlsplit(url)
     return bool(parts.username or parts.password)
 

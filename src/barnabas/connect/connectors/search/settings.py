@@ -7,7 +7,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import ClassVar, Final, Literal
 
-import httpx
+import httpx2
 
 from barnabas.client.tls.properties import NAMES
 from barnabas.connect.api import SettingError, Settings, setting
@@ -91,9 +91,9 @@ class SearchSettings(Settings):
             raise SettingError("connection.url", "give at least one server")
         for text in self.connection_url:
             try:
-                url = httpx.URL(text)
-            except httpx.InvalidURL:
-                url = httpx.URL()
+                url = httpx2.URL(text)
+            except httpx2.InvalidURL:
+                url = httpx2.URL()
             if url.scheme not in ("http", "https") or not url.host or url.query or not 0 <= (url.port or 0) < 65536:
                 raise SettingError("connection.url", "give URLs such as http://search:9200")
             if url.scheme == "http" and (self.elastic_security_protocol == "SSL" or self.elastic_https):

@@ -13,7 +13,7 @@ from contextlib import aclosing
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote
 
-import httpx
+import httpx2
 import msgspec
 import trio
 
@@ -59,7 +59,7 @@ class _Answer(msgspec.Struct):
 class SearchSink(Sink[SearchSettings]):
     """Writes records as documents to Elasticsearch or OpenSearch."""
 
-    _client: httpx.AsyncClient | None = None
+    _client: httpx2.AsyncClient | None = None
 
     async def validate(self) -> None:
         async with self._new_client() as client:
@@ -67,7 +67,7 @@ class SearchSink(Sink[SearchSettings]):
             for url in self.settings.connection_url:
                 try:
                     status = (await self._exchange(client, client.build_request("GET", url), 0)).status_code
-                except (httpx.HTTPError, trio.TooSlowError) as error:
+                except (httpx2.HTTPError, trio.TooSlowError) as error:
                     problem = f"cannot reach the server: {_described(error)}"
                     continue
                 if status == 401:
@@ -161,7 +161,7 @@ class SearchSink(Sink[SearchSettings]):
                     raise ConnectError(f"cannot create the index {path}: {response.text[:1000]}")
         self._mapped.add(record.topic)
 
-    async def _request(self, method: str, path: str, body: bytes) -> httpx.Response:
+    async def _request(self, method: str, path: str, body: bytes) -> httpx2.Response:
         assert self._client is not None
         headers = {"Content-Type": "application/x-ndjson" if path == "_bulk" else "application/json"}
         size = len(body)
@@ -170,13 +170,13 @@ class SearchSink(Sink[SearchSettings]):
         try:
             request = self._client.build_request(method, f"{self._servers[0]}/{path}", content=body, headers=headers)
             response = await self._exchange(self._client, request, size)
-        except (httpx.HTTPError, trio.TooSlowError) as error:
+        except (httpx2.HTTPError, trio.TooSlowError) as error:
             raise self._passing(f"the server does not answer: {_described(error)}") from None
         if response.status_code in _BUSY:
             raise self._passing(f"the server answers {response.status_code}: {response.text[:300]}")
         return response
 
-    async def _exchange(self, client: httpx.AsyncClient, request: httpx.Request, size: int) -> httpx.Response:
+    async def _exchange(self, client: httpx2.AsyncClient, request: httpx2.Request, size: int) -> httpx2.Response:
         """In bounded time and memory, whatever the server sends."""
         status, content, most = 0, bytearray(), _SPARE_BYTES + 10 * size
         with trio.fail_after(self.settings.flush_timeout_ms / 1000), trio.CancelScope() as reading:
@@ -185,10 +185,10 @@ class SearchSink(Sink[SearchSettings]):
                 async for piece in response.aiter_raw():
                     content += piece
                     if len(content) > most:
-                        reading.cancel()  # leaving the loop would leave httpx's inner generators open
+                        reading.cancel()  # leaving the loop would leave httpx2's inner generators open
         if len(content) > most:
-            raise httpx.ReadError("its answer is too long")
-        return httpx.Response(status, content=bytes(content))
+            raise httpx2.ReadError("its answer is too long")
+        return httpx2.Response(status, content=bytes(content))
 
     def _passing(self, problem: str) -> ConnectError:
         """The next try goes to the next server."""
@@ -199,25 +199,25 @@ class SearchSink(Sink[SearchSettings]):
         wait = self.settings.retry_backoff_ms / 1000 * 2 ** min(self._failures - 1, 20)
         return RetriableError(problem, after=min(wait, _LONGEST_WAIT))
 
-    def _new_client(self) -> httpx.AsyncClient:
+    def _new_client(self) -> httpx2.AsyncClient:
         settings = self.settings
         try:
             context = context_of_properties(settings.elastic_https)
         except TlsMistake as error:
             raise SettingError(TLS_PREFIX + error.setting, error.reason) from None
-        return httpx.AsyncClient(
+        return httpx2.AsyncClient(
             auth=(settings.connection_username, settings.connection_password or "")
             if settings.connection_username
             else None,
             verify=context,
             headers={"Accept-Encoding": "identity"},
-            limits=httpx.Limits(keepalive_expiry=settings.max_connection_idle_time_ms / 1000),
-            timeout=httpx.Timeout(settings.read_timeout_ms / 1000, connect=settings.connection_timeout_ms / 1000),
+            limits=httpx2.Limits(keepalive_expiry=settings.max_connection_idle_time_ms / 1000),
+            timeout=httpx2.Timeout(settings.read_timeout_ms / 1000, connect=settings.connection_timeout_ms / 1000),
             trust_env=False,  # the worker's .netrc and proxies are not the connector's
         )
 
 
-def _items(response: httpx.Response, count: int) -> list[_Item]:
+def _items(response: httpx2.Response, count: int) -> list[_Item]:
     if not response.is_success:
         raise ConnectError(f"the server answers {response.status_code}: {response.text[:1000]}")
     try:

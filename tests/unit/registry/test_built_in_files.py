@@ -1,0 +1,15 @@
+"""The descriptors that Barnabas ships are those of Confluent's client."""
+
+from importlib import import_module
+
+import pytest
+
+from barnabas.protocol.schema_languages.protobuf_built_in import built_in
+
+
+@pytest.mark.parametrize("name", ["meta", "type/decimal", "type/variant"])
+def test_confluents_files(name):
+    theirs = import_module(f"confluent_kafka.schema_registry.confluent.{name.replace('/', '.')}_pb2").DESCRIPTOR
+    ours = built_in(f"confluent/{name}.proto")
+    ours.name = theirs.name
+    assert ours.SerializeToString() == theirs.serialized_pb
