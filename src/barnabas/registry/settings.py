@@ -12,31 +12,11 @@ from barnabas.net.addresses import parse_host_port
 from barnabas.registry.compatibility import LEVELS
 from barnabas.runtime.settings.settings import unknown_setting
 from barnabas.service.access.policy import takes_kafka_users
+from barnabas.service.settings import Reader, defaults_of, setting
 from barnabas.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary
 
 STORE: Final = "kafkastore."
 """The prefix of the settings for connecting to Kafka, as in `kafkastore.security.protocol`."""
-_DEFAULTS: Final[Mapping[str, str]] = {
-    "listeners": "http://0.0.0.0:8081",
-    f"{STORE}bootstrap.servers": "",
-    f"{STORE}topic": "_schemas",
-    f"{STORE}topic.replication.factor": "3",
-    f"{STORE}timeout.ms": "30000",
-    "schema.registry.group.id": "schema-registry",
-    "schema.compatibility.level": "backward",
-    "barnabas.schema.max.characters": "1000000",
-    "barnabas.schema.max.references": "1000",
-    "barnabas.schema.threads": "2",
-    "barnabas.http.max.connections": "1000",
-    "barnabas.http.users.file": "",
-    "barnabas.http.permissions.file": "",
-    "barnabas.http.allowed.hosts": "",
-    "access.control.allow.origin": "",
-    "access.control.allow.methods": "GET,POST,HEAD",
-    "authentication.method": "NONE",
-    "authentication.realm": "",
-    "authentication.roles": "*",
-}
 _OF_ELECTIONS: Final = ("leader.eligibility", "master.eligibility", "host.name", "inter.instance.", f"{STORE}group.id")
 """The other registries elect one node to write. Here every node writes, so these settings have no effect."""
 _SECURITY: Final = (f"{STORE}security.", f"{STORE}ssl.", f"{STORE}sasl.")
@@ -51,54 +31,58 @@ class RegistrySettings:
 
     bootstrap: str
     address: str = "0.0.0.0:8081"
-    topic: str = "_schemas"
+    topic: str = setting("Where the schemas are kept.", name=f"{STORE}topic", default="_schemas")
     replication_factor: int = 3
     """Reduced if the cluster has fewer brokers. -1 is the brokers' default, which is never reduced."""
     timeout: float = 30.0
     """How long a client waits for a change."""
-    group: str = "schema-registry"
-    """The name that all nodes of one registry share. It is their transactional id."""
+    group: str = setting(
+        "The transactional id of all nodes.", name="schema.registry.group.id", default="schema-registry"
+    )
     level: str = "BACKWARD"
     """The compatibility level where none is set."""
-    max_characters: int = 1_000_000
-    """The length limit for a schema."""
-    max_references: int = 1000
-    """The most schemas that one schema may reference."""
-    max_connections: int = 1000
+    max_characters: int = setting(
+        "The longest schema.", name="barnabas.schema.max.characters", default=1_000_000, minimum=1
+    )
+    max_references: int = setting("For one schema.", name="barnabas.schema.max.references", default=1000, minimum=0)
+    max_connections: int = setting("More are closed.", name="barnabas.http.max.connections", default=1000, minimum=1)
     users_file: str = ""
     """The file with the users' names and passwords. If empty, no login is required."""
     encrypts: bool = False
     """Whether clients connect with TLS."""
-    permissions_file: str = ""
-    """The rules that say which user may do what. Empty: every user may do everything."""
-    threads: int = 2
-    """How many long schemas are parsed or compared at the same time."""
+    permissions_file: str = setting("Which user may do what.", name="barnabas.http.permissions.file", default="")
+    threads: int = setting("For the work on long schemas.", name="barnabas.schema.threads", default=2, minimum=1)
     roles: frozenset[str] | None = None
     """A user needs one of these roles. None: roles have no meaning."""
     has_kafka_login: bool = False
-    allowed_hosts: tuple[str, ...] = ()
-    origins: tuple[str, ...] = ()
-    """The web pages that may make changes, with these methods."""
+    allowed_hosts: tuple[str, ...] = setting("More host names.", name="barnabas.http.allowed.hosts", default=())
+    origins: tuple[str, ...] = setting(
+        "Web pages that may make changes.", name="access.control.allow.origin", default=()
+    )
     methods: tuple[str, ...] = ()
+
+
+_DEFAULTS: Final[Mapping[str, str]] = {
+    "listeners": "http://0.0.0.0:8081",
+    f"{STORE}bootstrap.servers": "",
+    f"{STORE}topic.replication.factor": "3",
+    f"{STORE}timeout.ms": "30000",
+    "schema.compatibility.level": "backward",
+    "barnabas.http.users.file": "",
+    "access.control.allow.methods": "GET,POST,HEAD",
+    "authentication.method": "NONE",
+    "authentication.realm": "",
+    "authentication.roles": "*",
+    **defaults_of(RegistrySettings),
+}
 
 
 def read_settings(given: Mapping[str, str]) -> RegistrySettings:
     """Settings from the lines of a file. ValueError names every mistake, one per line."""
-    mistakes = [unknown_setting(name, _DEFAULTS) for name in given if not _has(name)]
     found = {**_DEFAULTS, **given}
-
-    def number(name: str, least: int) -> int:
-        try:
-            value = int(found[name])
-        except ValueError:
-            value = least - 1
-        if value < least:
-            mistakes.append(f"{name}: {found[name]!r} is not an integer of at least {least}")
-        return value
-
-    def texts(name: str) -> tuple[str, ...]:
-        return tuple(each.strip() for each in found[name].split(",") if each.strip())
-
+    reader = Reader(found)
+    mistakes = reader.mistakes
+    mistakes += [unknown_setting(name, _DEFAULTS) for name in given if not _has(name)]
     bootstrap = ",".join(each.rpartition("://")[2].strip() for each in found[f"{STORE}bootstrap.servers"].split(","))
     if not bootstrap:
         mistakes.append(f"{STORE}bootstrap.servers is required and is not set")
@@ -123,28 +107,19 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
         mistakes.append(f"{STORE}bootstrap.servers has {min(secure)}://, so set {STORE}security.protocol={min(secure)}")
     if found["barnabas.http.permissions.file"] and not users_file:
         mistakes.append("barnabas.http.permissions.file needs barnabas.http.users.file, which says who the users are")
+    replicas = f"{STORE}topic.replication.factor"
     settings = RegistrySettings(
         bootstrap,
         listener.netloc,
-        found[f"{STORE}topic"],
-        -1
-        if found[f"{STORE}topic.replication.factor"].strip() == "-1"
-        else number(f"{STORE}topic.replication.factor", 1),
-        number(f"{STORE}timeout.ms", 1) / 1000,
-        found["schema.registry.group.id"],
-        level,
-        number("barnabas.schema.max.characters", 1),
-        number("barnabas.schema.max.references", 0),
-        number("barnabas.http.max.connections", 1),
-        users_file,
-        listener.scheme == "https",
-        found["barnabas.http.permissions.file"],
-        number("barnabas.schema.threads", 1),
+        replication_factor=-1 if reader.text(replicas) == "-1" else reader.number(replicas),
+        timeout=reader.number(f"{STORE}timeout.ms") / 1000,
+        level=level,
+        users_file=users_file,
+        encrypts=listener.scheme == "https",
         roles=roles if "authentication.roles" in given else None,
         has_kafka_login=has_kafka_login,
-        allowed_hosts=texts("barnabas.http.allowed.hosts"),
-        origins=texts("access.control.allow.origin"),
-        methods=tuple(each.upper() for each in texts("access.control.allow.methods")),
+        methods=tuple(each.upper() for each in reader.texts("access.control.allow.methods")),
+        **reader.declared(RegistrySettings),
     )
     if mistakes:
         raise ValueError("\n".join(mistakes))

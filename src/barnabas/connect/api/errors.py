@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from barnabas.service.settings import SettingError as SettingError
+
 
 class ConnectError(Exception):
     """The task cannot go on. The worker restarts it after a back-off."""
@@ -18,15 +20,3 @@ class RetriableError(ConnectError):
         """`after`: seconds to wait. By default the wait grows with each failure in a row."""
         super().__init__(message)
         self.after = after
-
-
-class SettingError(ValueError):
-    """A setting is missing, unknown or has a wrong value."""
-
-    def __init__(self, name: str, problem: str) -> None:
-        super().__init__(name, problem)
-        self.name = name
-        self.problem = problem
-
-    def __str__(self) -> str:
-        return self.problem if self.name in self.problem else f"{self.name}: {self.problem}"

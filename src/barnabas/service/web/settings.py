@@ -3,24 +3,17 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 from urllib.parse import urlsplit
 
 from barnabas.net.addresses import is_loopback, parse_host_port
+from barnabas.service.settings import Reader as Reader
+from barnabas.service.settings import defaults_of, setting
 
 OPEN: Final = "barnabas.http.allow.anonymous"
 HOSTS: Final = "barnabas.http.allowed.hosts"
 PUBLIC_URL: Final = "barnabas.http.public.url"
-DEFAULTS: Final[Mapping[str, str]] = {
-    OPEN: "false",
-    HOSTS: "",
-    PUBLIC_URL: "",
-    "barnabas.http.max.connections": "1000",
-    "barnabas.http.max.request.bytes": str(32 * 1024 * 1024),
-}
-"""The settings besides `listeners`, whose default is the service's own."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,14 +23,13 @@ class WebSettings:
     host: str = "127.0.0.1"
     port: int = 0
     encrypts: bool = False
-    allows_anonymous: bool = False
-    """Whether other machines may connect although nobody has to log in."""
-    allowed_hosts: tuple[str, ...] = ()
-    """More names for the Host header. `*` allows all."""
-    public_url: str = ""
-    """The address under which a reverse proxy offers the application."""
-    max_connections: int = 1000
-    max_request_bytes: int = 32 * 1024 * 1024
+    allows_anonymous: bool = setting("Lets other machines connect without a login.", name=OPEN, default=False)
+    allowed_hosts: tuple[str, ...] = setting("More names for the Host header, or `*`.", name=HOSTS, default=())
+    public_url: str = setting("Where a reverse proxy offers the application.", name=PUBLIC_URL, default="")
+    max_connections: int = setting("More are closed.", name="barnabas.http.max.connections", default=1000, minimum=1)
+    max_request_bytes: int = setting(
+        "The largest request.", name="barnabas.http.max.request.bytes", default=32 << 20, minimum=1
+    )
     http2: bool = False
     """Whether clients may also speak HTTP/2, with or without TLS."""
     idle_seconds: float = 5.0
@@ -71,30 +63,8 @@ class WebSettings:
             )
 
 
-class Reader:
-    """Reads values by name, and collects the mistakes."""
-
-    def __init__(self, values: Mapping[str, str]) -> None:
-        self._values: Final = values
-        self.mistakes: Final[list[str]] = []
-
-    def text(self, name: str) -> str:
-        return self._values[name].strip()
-
-    def texts(self, name: str) -> tuple[str, ...]:
-        """A list with commas."""
-        return tuple(each.strip() for each in self.text(name).split(",") if each.strip())
-
-    def flag(self, name: str) -> bool:
-        if self.text(name).lower() not in ("true", "false"):
-            self.mistakes.append(f"{name}: {self.text(name)!r} is neither true nor false")
-        return self.text(name).lower() == "true"
-
-    def number(self, name: str, least: int = 1) -> int:
-        if re.fullmatch(r"[0-9]{1,18}", self.text(name)) and int(self.text(name)) >= least:
-            return int(self.text(name))
-        self.mistakes.append(f"{name}: {self.text(name)!r} is not an integer of at least {least}")
-        return least
+DEFAULTS: Final = defaults_of(WebSettings)
+"""The settings besides `listeners`, whose default is the service's own."""
 
 
 def read_web_settings(reader: Reader) -> WebSettings:
@@ -109,13 +79,4 @@ def read_web_settings(reader: Reader) -> WebSettings:
     public_url = reader.text(PUBLIC_URL)
     if public_url and not re.fullmatch(r"https?://([\w.-]+|\[[0-9a-fA-F:]+\])(:\d+)?(/[\w.-]+)*/?", public_url, re.A):
         reader.mistakes.append(f"{PUBLIC_URL}: {public_url!r} is not an address such as https://example.com/kafka")
-    return WebSettings(
-        host or "0.0.0.0",
-        port,
-        scheme == "https",
-        reader.flag(OPEN),
-        reader.texts(HOSTS),
-        public_url,
-        reader.number("barnabas.http.max.connections"),
-        reader.number("barnabas.http.max.request.bytes"),
-    )
+    return WebSettings(host or "0.0.0.0", port, scheme == "https", **reader.declared(WebSettings))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
@@ -11,6 +12,7 @@ from barnabas.client.cluster import Bootstrap
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.security import SecuritySettings
 from barnabas.java import regexes
+from barnabas.service.settings import parse
 from barnabas.sql.errors import SqlError, did_you_mean
 
 _STREAMS: Final = "ksql.streams."
@@ -54,9 +56,10 @@ def _flag(text: str) -> bool:
 
 def _number(least: int, most: int = 2**63 - 1) -> Callable[[str], int]:
     def read(text: str) -> int:
-        if not (re.fullmatch(r"-?[0-9]{1,19}", text) and least <= int(text) <= most):
-            raise ValueError(f"a whole number from {least}" + (f" to {most}" if most < 2**63 - 1 else " on"))
-        return int(text)
+        with suppress(ValueError):
+            if least <= (number := int(parse("int", text))) <= most:
+                return number
+        raise ValueError(f"a whole number from {least}" + (f" to {most}" if most < 2**63 - 1 else " on"))
 
     return read
 
@@ -71,7 +74,7 @@ def _replicas(text: str) -> int | None:
 
 
 def _names(text: str) -> list[str]:
-    return [each.strip() for each in text.split(",") if each.strip()]
+    return list(parse("list", text))
 
 
 def _patterns(text: str) -> re.Pattern[str]:

@@ -1,0 +1,53 @@
+"""All services take the same forms of a value."""
+
+import pytest
+
+from barnabas.connect.rest import settings as connect
+from barnabas.connect.runtime.settings import WorkerSettings
+from barnabas.console import properties as console
+from barnabas.registry import settings as registry
+from barnabas.runtime.settings.settings import SettingsError
+from barnabas.sql.engine.settings import Properties
+from barnabas.sql.rest import settings as sql
+
+BROKERS = {"bootstrap.servers": "127.0.0.1:1"}
+
+
+def listener(service, name, text):
+    given, mistakes = {f"barnabas.http.{name}": text}, []
+    if service is registry:
+        return registry.read_settings(given | {"kafkastore.bootstrap.servers": "127.0.0.1:1"})
+    if service is console:
+        return console.read_settings(given | {"kafka.bootstrap.servers": "127.0.0.1:1"}).web
+    found = service.read_rest_settings(given, mistakes)
+    if mistakes:
+        raise ValueError(mistakes)
+    return found.listener
+
+
+def number(service, text):
+    if service is Properties:
+        return Properties({"ksql.max.concurrent.push.queries": text})["ksql.max.concurrent.push.queries"]
+    if service is WorkerSettings:
+        return WorkerSettings.parse(BROKERS | {"offset.flush.interval.ms": text}).offset_flush_interval_ms
+    return listener(service, "max.connections", text).max_connections
+
+
+@pytest.mark.parametrize("service", [registry, connect, sql, console, Properties, WorkerSettings])
+def test_numbers(service):
+    assert {number(service, text) for text in ("1000", "+1000", " 01000 ", "1_000")} == {1000}
+    for text in ("-5", "1.0", "1e3", "0x10", "1 000", "many", "9" * 5000):
+        with pytest.raises((ValueError, SettingsError), match=r"connections|queries|interval"):
+            number(service, text)
+
+
+@pytest.mark.parametrize("service", [registry, connect, sql, console])
+def test_lists(service):
+    assert listener(service, "allowed.hosts", " a ,, b,").allowed_hosts[:2] == ("a", "b")
+
+
+@pytest.mark.parametrize("service", [connect, sql, console])
+def test_flags(service):
+    assert [listener(service, "allow.anonymous", text).allows_anonymous for text in ("TRUE ", "False")] == [True, False]
+    with pytest.raises((ValueError, SettingsError), match="neither true nor false"):
+        listener(service, "allow.anonymous", "yes")
