@@ -24,6 +24,7 @@ from barnabas.client.producer import Producer
 from barnabas.client.producer.producer import SupervisedProducer
 from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.logging import get_logger
+from barnabas.service.backoff import retry
 from barnabas.service.changes import Changes
 from barnabas.service.topics import check_compacted, create_if_missing
 
@@ -36,7 +37,6 @@ Replay: TypeAlias = Callable[[bytes | None, bytes | None, int], None]
 
 _PAUSE: Final = 0.5
 _TRANSACTION_SECONDS: Final = 10.0
-_FIRST_BACKOFF: Final = 0.05
 _LONGEST_BACKOFF: Final = 1.0
 _FENCED: Final = (
     ErrorCode.PRODUCER_FENCED,
@@ -313,10 +313,7 @@ class TopicLog(Follower):
             if not decide():  # most refusals and idle decisions need no transaction
                 return
             self.in_doubt.clear()
-            backoff = _FIRST_BACKOFF
-            while not await self._attempt(decide):
-                await trio.sleep(backoff * (1 + self._cluster.rng.random()))
-                backoff = min(2 * backoff, _LONGEST_BACKOFF)
+            await retry(lambda: self._attempt(decide), _LONGEST_BACKOFF, self._cluster.rng.random)
 
     async def _attempt(self, decide: Callable[[], Sequence[Pair]]) -> bool:
         """Returns whether the decision is written, or needs no records."""

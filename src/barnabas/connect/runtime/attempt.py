@@ -28,6 +28,7 @@ from barnabas.protocol.acls import AclOperation
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.owners import OwnerRights
 from barnabas.service.access.permissions import on_topic
+from barnabas.service.backoff import pause_after
 
 State = Literal["UNASSIGNED", "RUNNING", "PAUSED", "FAILED", "RESTARTING"]
 
@@ -198,7 +199,7 @@ class Attempt(Struct):
     def retry_time(self, error: RetriableError) -> float:
         """When to try again after this error."""
         now, longest = trio.current_time(), self.plan.common.errors_retry_delay_max_ms / 1000
-        wait = min(_FIRST_WAIT * 2 ** min(self._retries, 30), longest)
+        wait = pause_after(self._retries, _FIRST_WAIT, longest)
         if error.after is not None:
             wait = min(error.after, _LONGEST_ASKED_WAIT)
         self._retries += 1

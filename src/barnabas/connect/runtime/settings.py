@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from itertools import count
 from pathlib import Path
 from typing import ClassVar, Final, Literal
 
@@ -11,6 +12,7 @@ from barnabas.connect.api.settings import with_prefix
 from barnabas.connect.clients.guards import ALLOWED_PATHS
 from barnabas.connect.clients.settings import CLIENTS, ClientSettings
 from barnabas.runtime.settings.config_providers import ConfigProviders
+from barnabas.service.backoff import pause_after
 from barnabas.service.own_topics import is_service_topic
 
 DENIED_PATHS: Final = "barnabas.connect.denied.paths"
@@ -162,11 +164,8 @@ class WorkerSettings(ClientSettings):
         return {name: value for name, value in self.of_offset_storage.items() if name not in own}
 
     def restart_pauses(self) -> Iterator[float]:
-        pause = self.restart_backoff_ms
-        while self.restart:
-            pause = min(pause, self.restart_backoff_max_ms)
-            yield pause / 1000
-            pause *= 2
+        for retries in count() if self.restart else ():
+            yield pause_after(retries, self.restart_backoff_ms, self.restart_backoff_max_ms) / 1000
 
     def converter(self, role: str) -> tuple[str, Mapping[str, str]]:
         """The class and the settings of the converter for "key", "value" or "header"."""

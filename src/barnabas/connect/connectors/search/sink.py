@@ -24,6 +24,7 @@ from barnabas.connect.connectors.search.documents import bulk_lines, index_of, m
 from barnabas.connect.connectors.search.settings import TLS_PREFIX, SearchSettings
 from barnabas.connect.data import DataError, SinkRecord
 from barnabas.runtime.logging import get_logger
+from barnabas.service.backoff import pause_after
 
 log = get_logger("barnabas.connect.search")
 
@@ -196,8 +197,8 @@ class SearchSink(Sink[SearchSettings]):
         self._failures += 1
         if self._failures > self.settings.max_retries:
             return ConnectError(problem)
-        wait = self.settings.retry_backoff_ms / 1000 * 2 ** min(self._failures - 1, 20)
-        return RetriableError(problem, after=min(wait, _LONGEST_WAIT))
+        wait = pause_after(self._failures - 1, self.settings.retry_backoff_ms / 1000, _LONGEST_WAIT)
+        return RetriableError(problem, after=wait)
 
     def _new_client(self) -> httpx2.AsyncClient:
         settings = self.settings

@@ -12,20 +12,19 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-import trio
-
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.environment import in_thread
 from barnabas.runtime.logging import get_logger
+from barnabas.service.backoff import retry
 from barnabas.streams.runtime.waiting import is_passing
 
 log = get_logger("barnabas.sql")
 
 _GONE: Final = (ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 _ENDINGS: Final = ("-changelog", "-repartition", "-status")
-_FIRST_PAUSE, _LONGEST_PAUSE = 0.05, 2.0
+_LONGEST_PAUSE: Final = 2.0
 
 
 async def with_leftovers(admin: Admin, applications: Collection[str], state_dir: str) -> list[str]:
@@ -38,10 +37,7 @@ async def with_leftovers(admin: Admin, applications: Collection[str], state_dir:
 
 async def clean_up(admin: Admin, application: str, state_dir: str) -> None:
     """Waits for the other servers to leave the group."""
-    pause = _FIRST_PAUSE
-    while not await _remove_from_cluster(admin, application):
-        await trio.sleep(pause)
-        pause = min(2 * pause, _LONGEST_PAUSE)
+    await retry(partial(_remove_from_cluster, admin, application), _LONGEST_PAUSE)
     if (folder := Path(state_dir, application)).exists():
         await in_thread(partial(shutil.rmtree, folder, ignore_errors=True))  # servers may share the folder
 

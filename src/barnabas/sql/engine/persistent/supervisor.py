@@ -14,6 +14,7 @@ from barnabas.client.positions import Place
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.owners import OwnerRights, Owners
 from barnabas.service.access.permissions import AccessError
+from barnabas.service.backoff import pause_after
 from barnabas.service.changes import Changes
 from barnabas.service.own_topics import is_service_topic
 from barnabas.sql.engine.commands.log import CommandLog
@@ -130,14 +131,14 @@ class Supervisor:
     async def _keep_running(self, application: str) -> None:
         run, properties = self.runs[application], self._settings.properties
         first, longest = (properties[f"ksql.query.retry.backoff.{end}.ms"] for end in ("initial", "max"))
-        pause = first
+        retries = 0
         while application not in self._commands.state.ended:
             began = trio.current_time()
             with trio.CancelScope() as run.attempt:
                 await self._run_until_failure(run)
-                pause = first if trio.current_time() - began > longest else pause
-                await trio.sleep(pause)
-                pause, run.restarts = min(2 * pause, longest), run.restarts + 1
+                retries = 0 if trio.current_time() - began > longest else retries
+                await trio.sleep(pause_after(retries, first, longest) if retries else first)
+                retries, run.restarts = retries + 1, run.restarts + 1
         await clean_up(self._own.admin, application, self._state_dir)
         del self.runs[application]
         self._changes.announce()
