@@ -322,7 +322,8 @@ class Layout:
         for service in self._services:
             node = self._service_spec(service)
             listener = self.url(service, HOST if self._host_of(service) is None else "0.0.0.0")
-            site = Site(listener, self.bootstrap, self.urls, self.directory, self.security_directory, access)
+            given = self.settings_for(service)
+            site = Site(listener, self.bootstrap, self.urls, self.directory, self.security_directory, access, given)
             settings = service.settings(site)
             node.directory.mkdir(mode=0o700, exist_ok=True)
             _write_settings(node, {**settings, "http.listener": node.http})

@@ -27,13 +27,17 @@ from barnabas.registry.settings import (
     security_of_store,
 )
 from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.runtime.settings.settings import SettingsError
 from barnabas.runtime.tls import TlsListener
 from barnabas.service.access.brokers import Brokers
 from barnabas.service.access.credentials import check_kafka_login
+from barnabas.service.own_topics import is_service_topic
 from barnabas.service.program import Service, run_service
 from barnabas.service.sources import process_settings, refuse_two_spellings
+
+log = get_logger("barnabas.registry.process")
 
 
 def run(config: Path, overrides: Sequence[str], *, channel: int | None = None) -> int:
@@ -80,6 +84,8 @@ def _prepare(config: Path, given: Mapping[str, str]) -> Service:
 async def _running(
     settings: RegistrySettings, security: SecuritySettings, metrics: Metrics, tls: TlsListener | None
 ) -> AsyncIterator[str]:
+    if not is_service_topic(settings.topic):
+        log.warning("other services do not know this topic by its name; keep them out with ACLs", topic=settings.topic)
     try:
         async with (
             Cluster(settings.bootstrap, client_id="barnabas-registry", **security) as cluster,

@@ -136,6 +136,27 @@ def test_a_pattern_matches_only_what_the_owner_may_read_also_later(site):
     site.anna.ok("DELETE", "/connectors/shop-all")
 
 
+def test_an_administrators_change_does_not_widen_an_owners_pattern(site):
+    config = SINK | {"topics.regex": "shop.a|payroll"}
+    site.anna.ok("POST", "/connectors", {"name": "shop-tuned", "config": config, "initial_state": "STOPPED"})
+    site.boss.ok("PATCH", "/connectors/shop-tuned/config", {"errors.log.enable": "true"})
+    site.boss.ok("PUT", "/connectors/shop-tuned/resume")
+    eventually(lambda: "shop.a" in SEEN["shop-tuned"])
+    assert SEEN["shop-tuned"] == {"shop.a"}
+    site.anna.ok("DELETE", "/connectors/shop-tuned")
+
+
+def test_a_task_fails_once_its_owner_is_removed(site):
+    site.admin.create_acls([Acl(kind, "*", "User:cleo", "read") for kind in ("topic", "group")])
+    site.admin.set_password("cleo", "right")
+    eventually(lambda: "cleo" in site.admin.describe_users())
+    with Rest(site.boss.url, auth=("cleo", "right")) as cleo:
+        cleo.configure("left", READER)
+    site.boss.wait_for("left", "RUNNING", "RUNNING")
+    site.admin.remove_password("cleo")
+    assert "cleo has been removed" in str(site.boss.wait_for("left", "RUNNING", "FAILED"))
+
+
 @pytest.mark.parametrize(("topic", "lacking"), [("payroll", "WRITE"), ("out.missing", "CREATE")])
 def test_a_record_is_checked_after_its_transforms(site, topic, lacking):
     site.anna.configure(f"shop-{topic}", routed_to(topic))

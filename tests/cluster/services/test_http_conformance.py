@@ -123,6 +123,7 @@ def site(tmp_path_factory):
             "sasl.oauthbearer.jwks.endpoint.url": f"{issuer.address}/keys",
             "sasl.oauthbearer.expected.issuer": ISSUER,
             "sasl.oauthbearer.expected.audience": AUDIENCE,
+            "sasl.oauthbearer.sub.claim.name": "login",
             "connection.failed.authentication.delay.ms": 0,
         }
         with (
@@ -154,8 +155,15 @@ def test_a_token_logs_in(http, site, role):
         http.cookies.clear()
         return http.get(site.urls[role] + READS[role], headers={"authorization": f"Bearer {token}"}).status_code
 
-    assert status(site.issuer.token()) == 200
-    assert {status(site.issuer.token(aud="other")), status("a.b.c")} == {303 if role == "console" else 401}
+    assert status(site.issuer.token(login="alice")) == 200
+    foreign = site.issuer.token(login="alice", aud="other")
+    assert {status(foreign), status("a.b.c")} == {303 if role == "console" else 401}
+
+
+@pytest.mark.parametrize(("role", "path"), [("connect", "/connectors/a/restart"), ("sql", "/ksql/terminate")])
+def test_the_brokers_say_whose_token_it_is(http, site, role, path):
+    headers = {"authorization": f"Bearer {site.issuer.token(site.boss[0], login='alice')}"}
+    assert "alice lacks" in http.post(site.urls[role] + path, json={}, headers=headers).text
 
 
 @each_service
@@ -233,7 +241,7 @@ def test_subjects_follow_their_topics(http, site):
         ("PUT", "/config", {"compatibility": "NONE"}),
     ]:
         assert ask(anna, *request).status_code == 403, request
-    token = {"authorization": f"Bearer {site.issuer.token(anna[0])}"}
+    token = {"authorization": f"Bearer {site.issuer.token(anna[0], login=anna[0])}"}
     with Browser(site.urls["console"], "local", headers=token) as browser:
         page = browser.get("/schemas").text
         assert "shop.a-value" in page

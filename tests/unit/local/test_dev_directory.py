@@ -8,6 +8,7 @@ import pytest
 
 from barnabas.local.errors import EmbeddedError, LayoutError
 from barnabas.local.layout import Layout, make_directory
+from barnabas.local.secure.access import ClientAccess
 from barnabas.local.secure.files import LocalSecurity
 from barnabas.testing import embedded
 
@@ -55,6 +56,14 @@ def test_connectors_do_not_get_half_of_a_working_directory(tmp_path: Path, monke
     make_directory(layout.directory)
     layout.write_service_properties(None)
     assert "barnabas.connect.allowed.paths=\n" in layout.service_nodes[0].config_file.read_text()
+
+
+def test_a_file_of_permissions_gets_a_file_of_users(tmp_path: Path) -> None:
+    overrides = ("registry:barnabas.http.permissions.file=rules",)
+    layout = Layout(tmp_path, 1, 1, 9092, secure=True, services=("schema-registry",), overrides=overrides)
+    layout.security_directory.mkdir()
+    layout.write_service_properties(ClientAccess(layout.bootstrap, "admin", "right", tmp_path / "ca.pem"))
+    assert "barnabas.http.users.file=" in layout.service_nodes[0].config_file.read_text()
 
 
 def test_the_refusal_names_secure_if_only_that_differs(tmp_path: Path) -> None:

@@ -32,7 +32,11 @@ async def rights_under(acls, until=inf):
     async def granted():
         return [FIRST] if trio.current_time() < until else []
 
-    owners = Owners(listed)
+    async def users():
+        check(ErrorCode.UNSUPPORTED_VERSION if acls is None else ErrorCode.NONE, "the users")
+        return ["ben"]
+
+    owners = Owners(listed, users)
     return OwnerRights(owners, await owners.owner("anna", granted))
 
 

@@ -184,7 +184,7 @@ class Herder:
             config = await self.worker.unmasked(config, before.config if before else {})
         except SettingError as error:
             raise _invalid([error]) from None
-        config, validation = await rights.validated(config)
+        config, validation = await rights.validated(config, before)
         if validation.errors:
             raise _invalid(validation.errors)
         return config

@@ -105,10 +105,10 @@ class Api:
                 if path == "/health"
                 else _error(503, _STARTING)
             )
-        call = Call(self.herder, request, caller)
+        call = Call(self.herder, request, await caller.named_by_brokers())
         if method != "GET" and route != _VALIDATE:
             named = {"name": str((await call.body()).get("name"))[:1000]} if route == "POST /connectors" else {}
-            audit("connect", caller.name, f"{method} {path}", **named)
+            audit("connect", call.caller.name, f"{method} {path}", **named)
         return await handler(call)
 
     def _path_of(self, request: Request) -> str:

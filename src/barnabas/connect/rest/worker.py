@@ -63,7 +63,7 @@ async def validate(call: Call) -> Answer:
         await rights.require(name, stored)
     if stored is not None:
         config = await worker.unmasked(config, stored.config)
-    _, validation = await rights.validated(config)
+    _, validation = await rights.validated(config, stored)
     return Answer(200, validation.to_json())
 
 

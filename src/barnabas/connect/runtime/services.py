@@ -49,12 +49,16 @@ class Services:
         self._named_idle: Final[set[tuple[str, str]]] = set()
         self._paths: Final = AllowedPaths(settings.allowed_paths, settings.denied_paths)
         self.offsets: Final = self._own_store()
-        self.owners: Final = Owners(self._list_acls)
+        self.owners: Final = Owners(self._list_acls, self._list_users)
         self.cluster_id: str | None = None
 
     async def _list_acls(self) -> list[Acl]:
         async with self.cluster(self.settings, "connect-acls") as cluster:
             return await Admin(cluster).describe_acls()
+
+    async def _list_users(self) -> set[str]:
+        async with self.cluster(self.settings, "connect-acls") as cluster:
+            return set(await Admin(cluster).describe_users())
 
     def _own_store(self) -> OffsetStore:
         settings = self.settings

@@ -54,7 +54,8 @@ def secret_of(connect: Key) -> str:
 
 def worker_settings(spec: ConnectSpec, credentials: Credentials, stored: Object | None) -> dict[str, str]:
     """`stored` is the workers' Secret. An upgrade of the operator opens no existing workers to Kafka's users."""
-    logins = dict([_LOGINS]) if stored is None or workloads.has_setting(stored, *_LOGINS) else {}
+    is_new = stored is None and not spec.image  # an image of an earlier release would refuse the setting
+    logins = dict([_LOGINS]) if is_new or workloads.has_setting(stored, *_LOGINS) else {}
     fixed = {
         "group.id": spec.group_id,
         "config.storage.topic": spec.config_storage_topic,

@@ -35,6 +35,8 @@ class SchemaRegistry(Service):
         if site.access is None:
             return settings
         users = site.security_directory / _USERS
+        if "barnabas.http.permissions.file" in site.overridden:
+            users.touch(0o600)
         brokers = login_of("broker", site.access)
         logins = login_settings(
             users, [site.access, brokers, login_of("connect", site.access), login_of("sql", site.access)]

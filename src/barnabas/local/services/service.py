@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
@@ -30,6 +30,8 @@ class Site:
     security_directory: Path
     access: ClientAccess | None
     """The settings for clients, if the cluster is secure."""
+    overridden: Collection[str] = ()
+    """The names of the settings that the user gives this service."""
 
 
 class Program(Protocol):

@@ -7,17 +7,22 @@ with the service's address.
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Collection, Mapping
+from collections.abc import AsyncIterator, Collection, Mapping
+from contextlib import asynccontextmanager
 from typing import Any, Final
 from weakref import WeakValueDictionary
 
 import trio
 
 from barnabas.client.cluster import Bootstrap, Cluster
-from barnabas.client.errors import AuthenticationFailed, ClientError, ConfigurationError, check
+from barnabas.client.errors import AuthenticationFailed, BrokerError, ClientError, ConfigurationError, check
 from barnabas.protocol.acls import AclOperation, AclResource
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage
+from barnabas.protocol.messages.create_delegation_token import (
+    CreateDelegationTokenRequest,
+    CreateDelegationTokenResponse,
+)
 from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
 from barnabas.protocol.messages.end_txn import EndTxnRequest, EndTxnResponse
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
@@ -32,8 +37,14 @@ TRUST_SECONDS: Final = 5.0
 """How long an answer of the brokers is used."""
 _ANSWER_SECONDS: Final = 15.0
 _MOST_ANSWERS: Final = 100_000
+_MOST_TOKENS: Final = 1000
 _LONGEST_NAME: Final = 8000
 """Characters that surely fit into a string of the protocol."""
+_NAMING_REFUSALS: Final = (
+    ErrorCode.INVALID_PRINCIPAL_TYPE,
+    ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED,
+    ErrorCode.UNSUPPORTED_VERSION,
+)
 _PAST_THE_AUTHORIZER: Final = (
     ErrorCode.NOT_COORDINATOR,
     ErrorCode.COORDINATOR_NOT_AVAILABLE,
@@ -54,6 +65,7 @@ class Brokers:
         self._granted: Final[OrderedDict[tuple[Credentials, Permission | None], float]] = OrderedDict()
         """Until when. None stands for the login itself. Denials are not kept, so a new right works at once."""
         self._turns: Final = WeakValueDictionary[Credentials, trio.Lock]()
+        self._users: Final[OrderedDict[Credentials, str]] = OrderedDict()
 
     async def granted(self, credentials: Credentials, wanted: Collection[Permission] = ()) -> set[Permission]:
         """Raises AccessError: 401 if the login is refused, and 503 if no broker answers."""
@@ -71,11 +83,26 @@ class Brokers:
                 self._granted.move_to_end((credentials, each))
             return known | found
 
+    async def user_of(self, token: Credentials) -> str:
+        """The name that ACLs have for it, which brokers may take from any claim. Raises AccessError."""
+        if token not in self._users:
+            async with self._logged_in(token) as cluster:
+                name = await _own_name(cluster)
+            if len(self._users) >= _MOST_TOKENS:
+                self._users.popitem(last=False)
+            self._users[token] = name
+        return self._users[token]
+
     async def _ask(self, credentials: Credentials, wanted: Collection[Permission]) -> set[Permission]:
+        async with self._logged_in(credentials) as cluster:
+            return await granted_to(cluster, wanted)
+
+    @asynccontextmanager
+    async def _logged_in(self, credentials: Credentials) -> AsyncIterator[Cluster]:
         try:
             async with Cluster(self._bootstrap, **credentials.for_kafka(self._client)) as cluster:
                 await cluster.refresh([])
-                return await granted_to(cluster, wanted)
+                yield cluster
         except (AuthenticationFailed, ConfigurationError) as error:
             what = "token" if credentials.is_token else "name and password"
             raise AccessError(401, f"The cluster has refused this {what}.") from error
@@ -91,6 +118,18 @@ async def granted_to(cluster: Cluster, wanted: Collection[Permission]) -> set[Pe
     operations = await _topic_operations(cluster, {each.name for each in of_topics}) if of_topics else {}
     found = {each for each in of_topics if _includes(operations.get(each.name, 0), each.operation)}
     return found | {each for each in sorted(wanted - of_topics) if await _has(cluster, each)}
+
+
+async def _own_name(cluster: Cluster) -> str:
+    """Only this answer names the sender. A renewer who is no user makes sure that it is a refusal."""
+    renewer = CreateDelegationTokenRequest.CreatableRenewers(principal_type="Nobody", principal_name="nobody")
+    request = CreateDelegationTokenRequest(
+        owner_principal_type=None, owner_principal_name=None, renewers=[renewer], max_lifetime_ms=1
+    )
+    answer = await cluster.ask(request, CreateDelegationTokenResponse)
+    if answer.error_code not in _NAMING_REFUSALS or answer.principal_type != "User" or not answer.principal_name:
+        raise BrokerError(answer.error_code, "the user of a token")
+    return answer.principal_name
 
 
 async def _topic_operations(cluster: Cluster, names: Collection[str]) -> dict[str | None, int]:

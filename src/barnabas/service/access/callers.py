@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
+from dataclasses import replace
 from typing import Final, Protocol
 
 from barnabas.service.access.credentials import Credentials
@@ -13,6 +14,8 @@ class Authority(Protocol):
     """`Brokers` is the real one."""
 
     async def granted(self, credentials: Credentials, wanted: Collection[Permission] = ()) -> set[Permission]: ...
+
+    async def user_of(self, token: Credentials) -> str: ...
 
 
 class Caller:
@@ -33,6 +36,12 @@ class Caller:
     @property
     def is_kafka_user(self) -> bool:
         return self._authority is not None
+
+    async def named_by_brokers(self) -> Caller:
+        """For a service in which a name owns something. A token's subject need not be its user."""
+        if self.credentials is None or self._authority is None or not self.credentials.is_token:
+            return self
+        return Caller(replace(self.credentials, name=await self._authority.user_of(self.credentials)), self._authority)
 
     async def granted(self, wanted: Iterable[Permission]) -> set[Permission]:
         """Those of these permissions that the caller has. Many at once cost little more than one."""

@@ -38,6 +38,8 @@ class Owner(Struct, frozen=True, omit_defaults=True):
     name: str
     pinned: tuple[Permission, ...] = ()
     """What the brokers granted for a reason that the service cannot see. Only a denial takes it away."""
+    has_password: bool = False
+    """Whether the cluster had a SCRAM password for the user. Only then can the service see the user's removal."""
 
 
 class _Rules:
@@ -63,10 +65,14 @@ class _Rules:
 class Owners:
     """One for each service. Its methods raise ClientError."""
 
-    def __init__(self, list_acls: Callable[[], Awaitable[Collection[Acl]]]) -> None:
+    def __init__(
+        self, list_acls: Callable[[], Awaitable[Collection[Acl]]], list_users: Callable[[], Awaitable[Collection[str]]]
+    ) -> None:
         self.sees_acls = True
         """Whether the brokers listed them the last time."""
         self._list_acls: Final = list_acls
+        self._list_users: Final = list_users
+        self._users: Collection[str] | None = None
         self._acls = frozenset[Acl]()
         self._rules = _Rules(())
         self._read_at = -inf
@@ -82,7 +88,14 @@ class Owners:
         if (pinned := await unexplained()) and self.sees_acls:
             await trio.sleep(TRUST_SECONDS)  # a cached answer must not pin a right that was just removed
             pinned &= await unexplained()
-        return Owner(name, tuple(sorted(pinned)))
+        return Owner(name, tuple(sorted(pinned)), name in (self._users or ()))
+
+    async def is_removed(self, owner: Owner) -> bool:
+        for max_age in (_SECONDS, 0):
+            await self._read(max_age)
+            if not owner.has_password or self._users is None or owner.name in self._users:
+                return False
+        return True
 
     async def missing(self, owner: Owner, wanted: Collection[Permission]) -> set[Permission]:
         """Only new ACLs can refuse, so a new right works at once."""
@@ -99,8 +112,16 @@ class Owners:
                 now, acls = trio.current_time(), await self._listed()
                 if acls != self._acls:
                     self._acls, self._rules = acls, _Rules(acls)
-                self._read_at = now
+                self._users, self._read_at = await self._listed_users(), now
             return self._rules
+
+    async def _listed_users(self) -> Collection[str] | None:
+        try:
+            return await self._list_users()
+        except BrokerError as error:
+            if error.code not in (*_NO_LIST, ErrorCode.UNSUPPORTED_VERSION):
+                raise
+            return None
 
     async def _listed(self) -> frozenset[Acl]:
         try:
@@ -133,6 +154,8 @@ class OwnerRights:
         if self._owner is None:
             return
         needed = set(wanted)
+        if await self._owners.is_removed(self._owner):
+            raise AccessError(403, f"Its owner {self._owner.name} has been removed.")
         if missing := await self._owners.missing(self._owner, needed):
             raise AccessError(403, f"Its owner {self._owner.name} lacks the permission {min(missing)}.")
         self._required.update(needed)

@@ -65,7 +65,8 @@ class Api:
             raise Refused(503, 50302, "The server is not ready.")
         route = _route(path, request)
         requirement = Access.LOGIN if route is None else REQUIREMENTS.get(route)
-        session.caller = await self._gate.admit(request.headers.get("authorization", ""), peer_of(request), requirement)
+        caller = await self._gate.admit(request.headers.get("authorization", ""), peer_of(request), requirement)
+        session.caller = await caller.named_by_brokers()
         if route is None:
             raise Refused(404, 40400, "There is no such path.")
         method, handler = _ROUTES[route]

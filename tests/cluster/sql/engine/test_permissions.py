@@ -143,6 +143,8 @@ async def test_a_user_gets_no_more_than_the_acls_allow(kafka, tmp_path):
 
         await until(has_stopped)
         await boss.run("TERMINATE ALL;")
+        assert (await anna.run("DESCRIBE totals;"))["sourceDescription"]["statement"] == ""
+        assert "SELECT" in (await boss.run("DESCRIBE totals;"))["sourceDescription"]["statement"]
         await until(boss.topics, {"orders", "open", "TOTALS", "mine", f"{SERVICE}_command_topic"})
 
 

@@ -2,6 +2,7 @@
 
 import pytest
 import trio
+from msgspec.structs import replace
 
 from barnabas.connect.api import MASK
 from barnabas.kube.api.objects import DEPLOYMENT, MANAGED, OPERATOR, SECRET, timestamp
@@ -77,6 +78,7 @@ def test_only_new_workers_take_kafkas_users():
 
     assert after(after(None))["authentication.method"] == "AUTO"
     assert "authentication.method" not in after({"group.id": "old"})
+    assert "authentication.method" not in worker_settings(replace(spec, image="old"), Credentials(False), None)
 
 
 async def test_workers_restart_for_a_new_password_and_for_nothing_else(autojump_clock):

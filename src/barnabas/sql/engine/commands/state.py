@@ -42,6 +42,8 @@ class State:
         self.queries: Final[dict[str, Persistent]] = {}
         self.creators: Final[dict[str, str | None]] = {}
         """The user who has declared each source."""
+        self.origins: Final[dict[str, QueryPlan]] = {}
+        """The query of each source from AS SELECT, also after its end."""
         self.ended: Final[set[str]] = set()
         """The applications of terminated queries. None of them runs again."""
         self.outcomes: Final[dict[str, Outcome]] = {}
@@ -86,8 +88,11 @@ class State:
             self.queries[id] = replace(self.queries[id], is_paused=id in command.paused)
         for name in [name for name in self.creators if name not in self.catalog.sources]:
             del self.creators[name]
+            self.origins.pop(name, None)
         if change.source is not None:
             self.creators.setdefault(change.source.name, command.user)
+            if change.source.is_derived and change.query is not None:
+                self.origins[change.source.name] = change.query
 
     def _topics(self, command: Command) -> tuple[str, ...]:
         change = command.change

@@ -88,7 +88,7 @@ class Supervisor:
         self._commands: Final = commands
         self._processing_log: Final = processing_log
         self._state_dir: Final = state_dir
-        self.owners: Final = Owners(own.admin.describe_acls)
+        self.owners: Final = Owners(own.admin.describe_acls, own.admin.describe_users)
         self.address: str | None = None
         """Where this server answers the pull queries of the others."""
         self.runs: Final[dict[str, Run]] = {}

@@ -17,6 +17,7 @@ from barnabas.sql.engine.facts import describe, guess_source
 from barnabas.sql.engine.results import Entity, entity
 from barnabas.sql.engine.statements.columns import column_json
 from barnabas.sql.engine.statements.queries import summaries, visible_queries
+from barnabas.sql.engine.visibility import visible_plans
 from barnabas.sql.errors import SqlError, did_you_mean
 
 Json = dict[str, Any]
@@ -57,6 +58,8 @@ async def describe_source(request: Request, name: str, *, extended: bool) -> Ent
 
 async def describe_sources(request: Request, sources: Sequence[Source], *, extended: bool) -> list[Json]:
     """Only those that the user may see."""
+    known = request.context.commands.state.origins
+    origins = {source.name: known[source.name] for source in sources if source.name in known}
     sources = await _visible(request, sources)
     names = {source.name for source in sources}
     queries = [
@@ -66,8 +69,8 @@ async def describe_sources(request: Request, sources: Sequence[Source], *, exten
     ]
     listed = list(zip(queries, await summaries(request.context, queries), strict=True))
     topics = await describe(request.link, {source.topic for source in sources if extended}, with_retention=False)
-    seen = {query.plan.id for query in queries}
-    of_others = {each.target.name for each in request.catalog.queries.values() if each.target and each.id not in seen}
+    seen = await visible_plans(request.link, origins.values())
+    of_others = {name for name, origin in origins.items() if origin.id not in seen}
     described = []
     for source in sources:
         readers = [pair for pair in listed if any(each.name == source.name for each in pair[0].plan.sources)]
