@@ -14,7 +14,10 @@ from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.problems import EXPECTED, Problem, explain
 from barnabas.console.frame.state import Message
 from barnabas.console.frame.visit import Visit
+from barnabas.runtime.logging import get_logger
 from barnabas.service.access.audit import audit
+
+log = get_logger("barnabas.console")
 
 
 async def act(action: Action, visit: Visit) -> Response:
@@ -110,6 +113,7 @@ async def _carry_out(action: Action, visit: Visit) -> Response:
     del session.previews[key]
     command = visit.command(*plan.command, stdin=plan.stdin)
     then = plan.then or _back(visit)
+    log.info("action", action=action.name, summary=plan.summary, user=visit.user, cluster=visit.cluster.name)
     audit("console", visit.user, action.name, summary=plan.summary, cluster=visit.cluster.name)
     if plan.job is not None:
         job = visit.start_job(plan.summary, plan.job, command=command, then=then, plan=plan)

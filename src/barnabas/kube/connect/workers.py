@@ -32,7 +32,6 @@ from barnabas.kube.runtime.reconciler import APPLY, Context, Reconciler, Watch, 
 Connect: TypeAlias = Resource[ConnectSpec, ConnectStatus]
 API_USER: Final = "admin"
 _ADOPT: Final = f"{GROUP}/adopt"
-_LOGINS: Final = ("authentication.method", "AUTO")
 _PORT: Final = 8083
 _VOLUMES: Final = ("secret", "configMap", "emptyDir", "persistentVolumeClaim", "csi", "image")
 _UNUSED: Final = ("version", "jvmOptions", "jmxOptions", "metricsConfig", "logging")
@@ -52,10 +51,7 @@ def secret_of(connect: Key) -> str:
     return workloads.secret_name(f"{connect.name}-connect")
 
 
-def worker_settings(spec: ConnectSpec, credentials: Credentials, stored: Object | None) -> dict[str, str]:
-    """`stored` is the workers' Secret. An upgrade of the operator opens no existing workers to Kafka's users."""
-    is_new = stored is None and not spec.image  # an image of an earlier release would refuse the setting
-    logins = dict([_LOGINS]) if is_new or workloads.has_setting(stored, *_LOGINS) else {}
+def worker_settings(spec: ConnectSpec, credentials: Credentials) -> dict[str, str]:
     fixed = {
         "group.id": spec.group_id,
         "config.storage.topic": spec.config_storage_topic,
@@ -68,7 +64,7 @@ def worker_settings(spec: ConnectSpec, credentials: Credentials, stored: Object 
         **workloads.PAGES,
         **credentials.properties(FOLDER),
     }
-    return merged(_DEFAULTS | logins, spec.config, {name: value for name, value in fixed.items() if value is not None})
+    return merged(_DEFAULTS, spec.config, {name: value for name, value in fixed.items() if value is not None})
 
 
 def _beside(context: Context, kafka: Object) -> list[Key]:
@@ -98,7 +94,7 @@ class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
             replicas=spec.replicas,
             arguments=["connect", "worker", "--override", "rest.advertised.host.name=$(POD_NAME)"],
             password=password,
-            settings=worker_settings(spec, credentials, stored),
+            settings=worker_settings(spec, credentials),
             files={**credentials.files, "users": f"{API_USER}: {password}\n"},
             other_secrets=[await secrets.read(name) for name in _secrets_in(spec.template)],
             resources=spec.resources,

@@ -51,10 +51,6 @@ def secret_name(workload: str) -> str:
     return f"{workload}-config"
 
 
-def has_setting(secret: Object | None, name: str, value: str) -> bool:
-    return properties_text({name: value}).strip() in texts_in(secret).get(_SETTINGS, "").splitlines()
-
-
 def password_of(secret: Object | None) -> str:
     """A random text that stays the same. It is the login to the program's API, and the key of the settings' digest."""
     return texts_in(secret).get("password") or token_hex(16)

@@ -2,15 +2,13 @@
 
 import pytest
 import trio
-from msgspec.structs import replace
 
 from barnabas.connect.api import MASK
 from barnabas.kube.api.objects import DEPLOYMENT, MANAGED, OPERATOR, SECRET, timestamp
 from barnabas.kube.connect.connectors import Connectors
 from barnabas.kube.connect.spec import CONNECT, CONNECTOR
 from barnabas.kube.connect.steps import Running, config_of, next_step
-from barnabas.kube.connect.workers import ConnectClusters, worker_settings
-from barnabas.kube.entities.connections import Credentials
+from barnabas.kube.connect.workers import ConnectClusters
 from barnabas.kube.entities.settings import properties_text
 from barnabas.kube.runtime.kinds import Refused
 from barnabas.runtime.settings.properties import parse_properties
@@ -67,18 +65,6 @@ async def test_workers_get_no_identity_of_the_cluster(template, autojump_clock):
         await trio.sleep(1)
     assert verdict(api.get(CONNECT.type, HOME, "c")).startswith("NotAllowed")
     assert api.list(DEPLOYMENT) == []
-
-
-def test_only_new_workers_take_kafkas_users():
-    spec = CONNECT.parse(MemoryApi().put(resource("KafkaConnect", "c", bootstrapServers="k:9092"))).spec
-
-    def after(settings):
-        stored = settings and secret("c", {"service.properties": properties_text(settings)})
-        return worker_settings(spec, Credentials(False), stored)
-
-    assert after(after(None))["authentication.method"] == "AUTO"
-    assert "authentication.method" not in after({"group.id": "old"})
-    assert "authentication.method" not in worker_settings(replace(spec, image="old"), Credentials(False), None)
 
 
 async def test_workers_restart_for_a_new_password_and_for_nothing_else(autojump_clock):
