@@ -41,8 +41,16 @@ def _registry(value: Any, name: str) -> Any:
     return value if hasattr(value, "look_up") else _urls(value, name)
 
 
+def _token(value: Any, name: str) -> Any:
+    """The error does not quote it."""
+    if value is None or isinstance(value, str) or callable(value):
+        return value
+    raise wrong(type(value), name, "text, or a function that returns text")
+
+
 RULES: Final[Mapping[str, Rule]] = {
     "url": _urls,
+    "bearer_auth_token": _token,
     "SchemaRegistry | str": _registry,
     "Schema": _schema,
     "Schema | str": _schema_or_text,
