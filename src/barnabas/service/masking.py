@@ -46,6 +46,17 @@ _OF_FIELDS: Final = re.compile(r"transforms\..+\.(?:renames|spec)")
 _REFERENCE: Final = re.compile(r"\$\{[\w.-]+:[^{}]*\}")
 _BLANK: Final = "\0"
 _ONLY_REFERENCES: Final = re.compile(rf"(?:(?:Bearer|Basic|Token|ApiKey) )?{_BLANK}[{_BLANK}:]*", re.IGNORECASE)
+_AROUND_REFERENCES: Final = {
+    ending: re.compile(pattern, re.IGNORECASE)
+    for ending, pattern in {
+        "user.info": r"[^:]*:\0+",
+        "headers": r"(?:\s*+(?:[\w-]++: *+(?:(?:Bearer|Basic|Token|ApiKey) )?\0++"
+        r"|(?:Accept|Content-Type): *+[\w*]++/[\w*.+-]++(?:; ?charset=[\w-]++)?) *+(?:[,|;\r\n]|$))++",
+        "jaas.config": r"""\s*[\w.$]+\s+\w+(?:\s+(?:[\w.]+\s*=\s*["']?(?:\0+|true|false)["']?"""
+        r"""|(?:username|clientId|scope|principal|serviceName|keyTab)\s*=\s*(?:"[^"]*"|'[^']*'|[\w.-]+)))++\s*;?\s*""",
+    }.items()
+}
+"""The forms in which a secret setting has nothing secret beside its references, by the end of its name."""
 _SCHEME: Final = re.compile(r"^(?:Bearer|Basic|Token|ApiKey) ", re.IGNORECASE)
 _SHORTEST: Final = 3
 
@@ -84,7 +95,10 @@ class Masker:
 
     def _spans(self, name: str, value: str) -> list[tuple[int, int]]:
         if self.is_secret(name):
-            return [] if _is_public(_blanked(value)) else [(0, len(value))]
+            blanked = _blanked(value)
+            forms = (form for ending, form in _AROUND_REFERENCES.items() if name.endswith(ending))
+            only_refers = _BLANK in blanked and any(form.fullmatch(blanked) for form in forms)
+            return [] if only_refers or _is_public(blanked) else [(0, len(value))]
         return [] if _OF_FIELDS.fullmatch(name) else sorted(_spans_in(value))
 
 

@@ -151,7 +151,10 @@ def test_a_task_fails_once_its_owner_is_removed(site):
     site.admin.set_password("cleo", "right")
     eventually(lambda: "cleo" in site.admin.describe_users())
     with Rest(site.boss.url, auth=("cleo", "right")) as cleo:
-        cleo.configure("left", READER)
+        cleo.ok("POST", "/connectors", {"name": "left", "config": READER, "initial_state": "STOPPED"})
+    site.boss.ok("PATCH", "/connectors/left/config", {"errors.log.enable": "true"})
+    site.boss.ok("PUT", "/connectors/left/config", READER)
+    site.boss.ok("PUT", "/connectors/left/resume")
     site.boss.wait_for("left", "RUNNING", "RUNNING")
     site.admin.remove_password("cleo")
     assert "cleo has been removed" in str(site.boss.wait_for("left", "RUNNING", "FAILED"))

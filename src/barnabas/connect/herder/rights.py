@@ -54,7 +54,7 @@ class Rights:
 
     async def validated(self, config: Config, before: Connector | None) -> tuple[Config, Validation]:
         """Also returns the config to store. No plugin tries it out before the caller is authorised."""
-        owner = Owner(self._caller.name or "") if self.is_limited else await self._lasting_owner(before)
+        owner = Owner(self._caller.name or "") if self.is_limited else owner_of(before.config if before else {})
 
         async def authorise(needs: Needs) -> None:
             nonlocal owner
@@ -64,13 +64,6 @@ class Rights:
 
         validation = await self._worker.validate(with_owner(config, owner), authorise)
         return with_owner(config, owner), validation
-
-    async def _lasting_owner(self, before: Connector | None) -> Owner | None:
-        """Without its owner, a user's pattern would match all that the worker may read."""
-        if before is None or (owner := owner_of(before.config)) is None:
-            return None
-        needs = await self._worker.needs(before.config)
-        return None if needs is not None and needs.is_complete else owner
 
     async def _owner(self, name: str, needs: Needs) -> Owner:
         wanted = needs.permissions.union(*map(to_create, needs.written))

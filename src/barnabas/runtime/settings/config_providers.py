@@ -64,7 +64,8 @@ class ConfigProviders:
             if lookup is None or not rest:
                 return found[0]
             provided = lookup(rest[0] if rest[1:] else "", rest[-1], from_request)
-            note_provided(found[0], provided)
+            around = text[found.start() - 1 : found.start()] + text[found.end() : found.end() + 1]
+            note_provided(found[0], provided, is_in_word=any(each.isalnum() or each in "}$" for each in around))
             return provided
 
         end = text.rfind("}") + 1  # the search stays linear if every "${" has an end

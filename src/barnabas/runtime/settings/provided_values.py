@@ -11,6 +11,7 @@ values are not, because they would match unrelated text.
 
 from __future__ import annotations
 
+import base64
 import json
 import re
 from collections.abc import Iterator, Mapping
@@ -18,21 +19,27 @@ from typing import Any, Final
 
 _SHORTEST: Final = 4
 _SURELY_NO_WORD: Final = 12
+_SHORTEST_IN_WORDS: Final = 6
 _COMMON: Final = re.compile(r"true|false|\d{1,5}|-----.*")
 _ITEM: Final = re.compile(r"[^,;\r\n]+")
 _QUOTED: Final = re.compile(r"""["']([^"']+)["']""")
 _WORD: Final = re.compile(r"""[^\s,;=:"'\[\]]+""")
+_BASIC_LOGIN: Final = re.compile(r"(Basic(?: |%20))((?:[A-Za-z0-9+]|\\*+/){4,}+)=*", re.IGNORECASE)
 
+_in_words: set[str] = set()
+"""The pieces that are hidden inside longer words too."""
 _references: dict[str, str] = {}
 """The reference for each piece of a value, by the piece in lower case."""
 _pattern: re.Pattern[str] | None = None
 
 
-def note_provided(reference: str, value: str) -> None:
-    """Hide this value from now on."""
+def note_provided(reference: str, value: str, *, is_in_word: bool = False) -> None:
+    """Hide this value from now on. `is_in_word` says that a setting joins it to other letters or digits."""
     global _pattern, _references
     forms = {form for piece in _pieces(value) for form in _forms(piece)}
-    if new := forms - _references.keys():
+    in_words = {form for form in forms if is_in_word or _is_no_word(form)} - _in_words
+    if (new := forms - _references.keys()) or in_words:
+        _in_words.update(in_words)
         _references = {**_references, **dict.fromkeys(new, reference)}
         _pattern = re.compile("|".join(map(_matcher, sorted(_references, key=len, reverse=True))), re.IGNORECASE)
 
@@ -41,6 +48,7 @@ def forget_provided() -> None:
     """Hide nothing any more. For tests, which share a process."""
     global _pattern, _references
     _pattern, _references = None, {}
+    _in_words.clear()
 
 
 def has_provided() -> bool:
@@ -54,6 +62,7 @@ def hidden(text: str, *, known: str = "") -> str:
     `known` is what the reader has sent. That stays as it is, because hiding it would tell the reader that it is a
     provided value. One request could then check thousands of guesses.
     """
+    text = _BASIC_LOGIN.sub(_without_login, text)
     if _pattern is None:
         return text
     own = " ".join(_forms(known) | _forms(known.upper()))
@@ -90,5 +99,15 @@ def _pieces(value: str) -> Iterator[str]:
 
 
 def _matcher(piece: str) -> str:
-    """A short piece does not match inside a longer word."""
-    return re.escape(piece) if len(piece) >= _SURELY_NO_WORD else rf"(?<![^\W_]){re.escape(piece)}(?![^\W_])"
+    return re.escape(piece) if piece in _in_words else rf"(?<![^\W_]){re.escape(piece)}(?![^\W_])"
+
+
+def _is_no_word(piece: str) -> bool:
+    return len(piece) >= (_SURELY_NO_WORD if piece.isalpha() else _SHORTEST_IN_WORDS)
+
+
+def _without_login(found: re.Match[str]) -> str:
+    """A server may echo the header, perhaps cut short. A word such as "authentication" decodes to no `user:`."""
+    digits = found[2].replace("\\", "")
+    user, colon, _ = base64.b64decode(digits + "A" * (-len(digits) % 4)).partition(b":")
+    return f"{found[1]}[hidden]" if colon and (user.isascii() or not digits[1:].islower()) else found[0]

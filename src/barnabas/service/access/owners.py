@@ -27,7 +27,7 @@ from barnabas.service.access.permissions import AccessError, Permission, on_clus
 log = get_logger("barnabas.access")
 
 ADMINISTER: Final = on_cluster(AclOperation.ALTER)
-"""Who has it can grant themselves every other permission. What they configure has no owner."""
+"""Who has it can grant themselves every other permission. What they create has no owner."""
 _SECONDS: Final = 4.0
 _NO_LIST: Final = (ErrorCode.CLUSTER_AUTHORIZATION_FAILED, ErrorCode.SECURITY_DISABLED)
 

@@ -51,6 +51,7 @@ from barnabas.sql.engine.visibility import plan_for
 from barnabas.sql.errors import SqlError
 from barnabas.sql.functions import LIMITS
 from barnabas.sql.language import statements as tree
+from barnabas.sql.language.masking import masked_statement
 from barnabas.sql.language.parser import Limits, parse, substitute
 from barnabas.sql.language.scripts import Piece
 from barnabas.sql.planning import Facts, PullQuery, PushQuery, plan
@@ -120,7 +121,7 @@ class Engine:
                         error.position = error.position or statement.position
                         raise
                     if result is not None:
-                        results.append(result | {"statementText": sql})
+                        results.append(result | {"statementText": masked_statement(sql)})
                     await trio.lowlevel.checkpoint()
         return results
 

@@ -18,7 +18,7 @@ from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.brokers import Brokers, granted_to
 from barnabas.service.access.callers import Caller
 from barnabas.service.access.permissions import Permission, on_cluster, on_topic
-from barnabas.sql.engine.refusals import translated
+from barnabas.sql.engine.refusals import naming_no_topic, translated
 from barnabas.sql.engine.settings import EngineSettings
 from barnabas.streams.runtime.environment import Environment
 
@@ -68,7 +68,8 @@ class Users:
 
     async def require_read(self, user: Caller | None, topic: str) -> None:
         """Raises Refused."""
-        await _require(user, [on_topic(AclOperation.READ, topic)])
+        with naming_no_topic("READ"):
+            await _require(user, [on_topic(AclOperation.READ, topic)])
 
     @asynccontextmanager
     async def acting_as(self, user: Caller | None) -> AsyncIterator[Link]:

@@ -10,7 +10,7 @@ from barnabas.sql.catalog import Catalog, Change, QueryPlan
 from barnabas.sql.engine.commands.state import needs_of
 from barnabas.sql.engine.context import Request
 from barnabas.sql.engine.facts import find_facts
-from barnabas.sql.engine.refusals import forbidden
+from barnabas.sql.engine.refusals import forbidden, naming_no_topic
 from barnabas.sql.engine.users import Link
 from barnabas.sql.errors import SqlError, did_you_mean
 from barnabas.sql.language import statements as tree
@@ -43,7 +43,8 @@ async def plan_for(
 ) -> Change | NewRow | PushQuery | PullQuery:
     """Raises SqlError, Refused and ClientError. The caller authorises what the plan does."""
     named = [catalog.sources[name].topic for name in _sources_in(statement) if name in catalog.sources]
-    await request.link.require(AclOperation.DESCRIBE, named)
+    with naming_no_topic("DESCRIBE"):
+        await request.link.require(AclOperation.DESCRIBE, named)
     try:
         return await _plan(request, statement, catalog, number)
     except SqlError:

@@ -16,6 +16,7 @@ from barnabas.sql.engine.engine import Engine
 from barnabas.sql.engine.refusals import Refused, of_access
 from barnabas.sql.engine.session import Session
 from barnabas.sql.errors import SqlError
+from barnabas.sql.language.masking import masked_message, masked_statement
 from barnabas.sql.rest.values import encode
 
 log = get_logger("barnabas.sql.rest")
@@ -140,7 +141,7 @@ def failure_of(error: Exception, statement: str = "") -> tuple[int, dict[str, An
     """The status and the JSON of any error. A bug goes to the log, and the client learns nothing about it."""
     match error:
         case SqlError():
-            status, code, message = 400, BAD_STATEMENT, str(error)
+            status, code, message = 400, BAD_STATEMENT, masked_message(str(error), statement)
         case AccessError():
             return failure_of(of_access(error), statement)
         case Refused():
@@ -152,5 +153,5 @@ def failure_of(error: Exception, statement: str = "") -> tuple[int, dict[str, An
             status, code, message = 500, 50000, "The request failed, and the server's log says why."
     if not statement and code != BAD_STATEMENT:
         return status, {"@type": "generic_error", "error_code": code, "message": message}
-    fields = {"error_code": code, "message": message, "statementText": statement, "entities": []}
+    fields = {"error_code": code, "message": message, "statementText": masked_statement(statement), "entities": []}
     return status, {"@type": "statement_error", **fields}
