@@ -29,6 +29,8 @@ _CLASSES: Final = {
     "h": r"\x20\t\xa0\u1680\u180e\u2000-\u200a\u202f\u205f\u3000",
     "v": r"\n-\r\x85\u2028\u2029",
 }
+_LINE_BREAK: Final = rf"(?:\r\n|[{_CLASSES['v']}])"
+_REPEAT: Final = re.compile(f"[*+?]|{_COUNT}")
 _CONTROLS: Final = dict(zip("abefnrt", "\a\b\x1b\f\n\r\t", strict=True))
 _PROPERTIES: Final = {
     "Lower": "a-z",
@@ -65,18 +67,19 @@ _MOST_ITEMS: Final = 20_000
 @lru_cache(512)
 def compiled(pattern: str, *, wide: bool = False) -> re.Pattern[str]:
     r"""Needs no package, and refuses scripts and blocks. `wide`: `\w`, `\d`, `\s` and `(?i)` go beyond ASCII."""
-    found: re.Pattern[str] = _compile(re, pattern, wide)
+    found: re.Pattern[str] = _compile(re, pattern, wide, False)
     return found
 
 
-def compiled_with_timeouts(pattern: str, *, wide: bool = False) -> Any:
-    """A pattern of the package `regex`, whose methods take a `timeout`."""
+def compiled_with_timeouts(pattern: str, *, wide: bool = False, folds: bool = False) -> Any:
+    """A pattern of the package `regex`, whose methods take a `timeout`. `folds`: `(?du)` is on, and ß folds to ss."""
     import regex  # noqa: PLC0415 - only the services' extras have it
 
-    return _compile(regex, pattern, wide, cache_pattern=False)
+    flags = regex.FULLCASE | regex.IGNORECASE if folds else 0  # a group's own flags do not find ß at a match's start
+    return _compile(regex, pattern, wide, folds, flags=flags, cache_pattern=False)
 
 
-def _compile(engine: Any, pattern: str, wide: bool, **options: bool) -> Any:
+def _compile(engine: Any, pattern: str, wide: bool, folds: bool, **options: int) -> Any:
     def unquoted(found: re.Match[str]) -> str:
         return found[0] if found[1] is None else "".join(rf"\x{{{ord(each):x}}}" for each in found[1])
 
@@ -84,7 +87,7 @@ def _compile(engine: Any, pattern: str, wide: bool, **options: bool) -> Any:
     try:
         for nests in (True, False):
             with suppress(EOFError):
-                return engine.compile(_Translator(plain, engine is re, wide, nests).translate(), **options)
+                return engine.compile(_Translator(plain, engine is re, wide, folds, nests).translate(), **options)
         reason = "unterminated character set"
     except RecursionError:
         reason = "it has too many groups inside each other"
@@ -96,9 +99,10 @@ def _compile(engine: Any, pattern: str, wide: bool, **options: bool) -> Any:
 class _Translator:
     """`nests`: a `[` inside a set opens another set, as in Java. Raises EOFError if a set is not closed."""
 
-    def __init__(self, pattern: str, for_re: bool, wide: bool, nests: bool) -> None:
+    def __init__(self, pattern: str, for_re: bool, wide: bool, folds: bool, nests: bool) -> None:
         self._pattern, self._for_re, self._wide, self._nests = pattern, for_re, wide, nests
-        self._flags = {"u"} if wide else set[str]()
+        self._flags = {"u", "d"} if folds else {"u"} if wide else set[str]()
+        self._folds = folds
         self._at = 0
 
     def _take(self, wanted: str) -> str:
@@ -108,22 +112,27 @@ class _Translator:
         return found[1] if found else ""
 
     def translate(self) -> str:
-        parts, size, last = [], 0, 0
-        outer: list[tuple[set[str], int]] = []
+        parts: list[str] = []
+        size = last = start = 0
+        outer: list[tuple[set[str], int, int]] = []
         while token := self._take(f"{_ESCAPE}|{_OPENING}|{_COUNT}|."):
+            if parts and _REPEAT.fullmatch(token):
+                _keep_line_breaks_whole(parts, start if parts[-1] == ")" and token not in ("?", "{0,1}") else -1)
             if token[0] == "(" and not token.startswith("(?P="):
                 flags = self._flags
                 if token := self._opening(token):
-                    outer.append((flags, size))
+                    outer.append((flags, size, len(parts)))
                 elif self._take(f"[*+?]|{_COUNT}"):
                     raise ValueError("nothing to repeat")
             elif token == ")" and outer:
-                self._flags, before = outer.pop()
+                self._flags, before, start = outer.pop()
                 last = max(size - before, 1)
             elif token == "+" or token[0] + token[-1] == "{}":
                 size += last * (1 if token == "+" else int(token[1:-1].partition(",")[0][:12] or 0))
             elif token not in ")|*?":
                 token, size, last = self._atom(token), size + 1, 1
+                if self._folds and token != _LINE_BREAK:
+                    token = f"(?i:{token})" if self._flags >= {"i", "u"} else f"(?-i:{token})"
             parts.append(token)
         if size > _MOST_ITEMS and not self._for_re:
             raise ValueError("it repeats too much")
@@ -147,7 +156,7 @@ class _Translator:
             r"\Z": at_end,
             r"\z": r"\Z",
             r"\B": r"(?!\b)",
-            r"\R": rf"(?:\r\n|[{_CLASSES['v']}])",
+            r"\R": _LINE_BREAK,
         }
         if token in special or re.fullmatch(r"\\[AbGXKmM]", token):
             return special.get(token, token)
@@ -156,7 +165,7 @@ class _Translator:
             return f"(?{'i' * ('i' in self._flags)}:{reference})"
         if token == "[":
             return self._set()
-        return self._class(token) or self._range(_character(token), _character(token))
+        return self._class(token) or self._range(_character(token))
 
     def _set(self) -> str:
         is_negated = self._take(r"\^")
@@ -172,9 +181,9 @@ class _Translator:
                 sides[-1].append(members)
             else:
                 is_range = self._take(r"-(?!\]|\Z|\\[dDsSwWpP]" + (r"|\[)" if self._nests else ")"))
-                end = self._take(f"{_ESCAPE}|.") if is_range else token
-                sides[-1].append(self._range(_character(token), _character(end)))
-        if sides[1:] and not all(side and self._range("&", "&") not in side for side in sides):
+                end = _character(self._take(f"{_ESCAPE}|.")) if is_range else ""
+                sides[-1].append(self._range(_character(token), end))
+        if sides[1:] and not all(side and self._range("&") not in side for side in sides):
             if not self._wide:
                 raise ValueError("&& must stand between two sets, without another &")
             sides = [[r"[\&]", *(each for side in sides for each in side)]]
@@ -182,13 +191,15 @@ class _Translator:
         both = "(?:" + "".join(f"(?={each})" for each in others) + first + ")" if others else first
         return _complement(both) if is_negated else both
 
-    def _range(self, first: str, last: str) -> str:
-        members = re.escape(first) if first == last else f"{re.escape(first)}-{re.escape(last)}"
+    def _range(self, first: str, last: str = "") -> str:
+        members = f"{re.escape(first)}-{re.escape(last)}" if last else re.escape(first)
         if self._flags >= {"i", "u"}:
+            if not self._wide:
+                return f"[{members}{'' if self._folds else _other_cases(first, last)}]"
             # `regex` would apply a flag that it sees at the start to the other choices too.
             return f"(?i:[{members}])" if self._for_re else f"(?:(?!(?!(?i:[{members}]))){_ANY})"
         if "i" in self._flags:
-            members += "".join(each for each in ascii_letters if first <= each.swapcase() <= last)
+            members += "".join(each for each in ascii_letters if first <= each.swapcase() <= (last or first))
         return f"[{members}]"
 
     def _class(self, token: str) -> str | None:
@@ -197,6 +208,7 @@ class _Translator:
             members = "\\" + kind if self._wide and kind in "dsw" and "a" not in self._flags else _CLASSES[kind]
         elif kind == "p":
             members = _PROPERTIES.get(name, rf"\p{{{name}}}")
+            members += r"\s" * (self._folds and name == "javaWhitespace")
             if "i" in self._flags:
                 members = re.sub(r"\\p\{(Is|gc=)?L[lut]\}", r"\\p{Ll}\\p{Lu}\\p{Lt}", members)
                 members = re.sub(r"(?i)\{(Is)?(Lower|Upper|Title)(case)?\}", "{Cased}", members)
@@ -206,6 +218,29 @@ class _Translator:
         else:
             return None
         return f"[{'^' * token[1].isupper()}{members}]"
+
+
+def _keep_line_breaks_whole(parts: list[str], start: int) -> None:
+    r"""Java takes a repeated item with `\R` to have one way to match, unless it has other choices too."""
+    item = parts[start:]
+    if _LINE_BREAK in item and not any(re.fullmatch(r"[|*+?]|\{(\d*),(?!\1\})\d*\}", each) for each in item):
+        parts.insert(start, "(?>")
+        parts.append(")")
+
+
+@cache
+def _cases() -> dict[str, tuple[str, str]]:
+    """Each letter's upper case, and the lower case of that. In Java, both are single characters."""
+    letters = (each for each in map(chr, range(0x20000)) if each.upper() != each.lower())
+    upper = {each: next(it for it in (each.upper(), each.title(), each) if len(it) == 1) for each in letters}
+    return {each: (big, big.lower()[0]) for each, big in upper.items()}
+
+
+@lru_cache(512)
+def _other_cases(first: str, last: str) -> str:
+    if not last:
+        first = last = _cases().get(first, (first, first))[1]
+    return "".join(each for each, (big, small) in _cases().items() if first <= big <= last or first <= small <= last)
 
 
 def _is_plain(members: str) -> bool:

@@ -86,7 +86,7 @@ async def run_registry(
     """
     library = Library(Limits(settings.max_characters, settings.max_references))
     workers = Workers(settings.threads)
-    reader = LogReader(cluster, settings.topic, State(settings.level))
+    reader = LogReader(cluster, settings.topic, State(settings.level, settings.min_id), settings.skips_damage_before)
     writer = LogWriter(cluster, reader, settings.group, settings.timeout, workers=workers)
     api = Api(
         SchemaLog(reader, writer), library, lambda: cluster.view.cluster_id or "", lambda: barnabas.__version__, workers
@@ -105,16 +105,22 @@ async def run_registry(
     await http.bind()
     async with trio.open_nursery() as nursery:
         nursery.start_soon(http.serve)
-        try:
-            await ensure_topic(cluster, settings)
-            await nursery.start(reader.run)
-        except ClientError as error:
-            raise NodeFailure(f"the registry cannot run: {error}") from None
+        await nursery.start(_follow, cluster, settings, reader)
         nursery.start_soon(writer.run)
         ready.set()
         url = f"{'http' if tls is None else 'https'}://{host_port_text(http.host, http.port)}"
         log.info("registry ready", url=url, subjects=len(list(reader.state.subjects)), skipped=reader.skipped)
         task_status.started(url)
+
+
+async def _follow(
+    cluster: Cluster, settings: RegistrySettings, reader: LogReader, task_status: trio.TaskStatus[None]
+) -> None:
+    try:
+        await ensure_topic(cluster, settings)
+        await reader.run(task_status)
+    except ClientError as error:
+        raise NodeFailure(f"the registry cannot run: {error}") from None
 
 
 def _with_probes(metrics: Metrics, ready: trio.Event) -> Callable[[Handler, HttpRequest], Awaitable[Answer]]:

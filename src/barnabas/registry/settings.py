@@ -17,6 +17,8 @@ from barnabas.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary
 
 STORE: Final = "kafkastore."
 """The prefix of the settings for connecting to Kafka, as in `kafkastore.security.protocol`."""
+SKIP_DAMAGE: Final = "barnabas.schema.skip.damage.before"
+_MIN_ID: Final = "barnabas.schema.min.id"
 _OF_ELECTIONS: Final = ("leader.eligibility", "master.eligibility", "host.name", "inter.instance.", f"{STORE}group.id")
 """The other registries elect one node to write. Here every node writes, so these settings have no effect."""
 _SECURITY: Final = (f"{STORE}security.", f"{STORE}ssl.", f"{STORE}sasl.")
@@ -52,6 +54,8 @@ class RegistrySettings:
     """Whether clients connect with TLS."""
     permissions_file: str = setting("Which user may do what.", name="barnabas.http.permissions.file", default="")
     threads: int = setting("For the work on long schemas.", name="barnabas.schema.threads", default=2, minimum=1)
+    skips_damage_before: int = setting("Damaged batches before this offset are given up.", name=SKIP_DAMAGE, default=0)
+    min_id: int = setting("The lowest id for a new schema.", name=_MIN_ID, default=1, minimum=1)
     roles: frozenset[str] | None = None
     """A user needs one of these roles. None: roles have no meaning."""
     has_kafka_login: bool = False
@@ -121,6 +125,8 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
         methods=tuple(each.upper() for each in reader.texts("access.control.allow.methods")),
         **reader.declared(RegistrySettings),
     )
+    if settings.skips_damage_before and settings.min_id == 1:
+        mistakes.append(f"{SKIP_DAMAGE} needs {_MIN_ID}, above every id that a lost schema may have had")
     if mistakes:
         raise ValueError("\n".join(mistakes))
     return settings

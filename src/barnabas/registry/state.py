@@ -31,13 +31,14 @@ _Key = tuple[Subject, int]
 class State:
     """See the module's text. Ids belong to a context: two contexts may have different schemas of the same id."""
 
-    def __init__(self, default_level: str = "BACKWARD") -> None:
+    def __init__(self, default_level: str = "BACKWARD", min_id: int = 1) -> None:
         self.default_config: Final[Mapping[str, Any]] = {LEVEL: default_level}
         self.contexts: Final[set[str]] = {DEFAULT_CONTEXT}
         self.last_ids: Final[dict[str, int]] = {}
         """The highest id that each context has given out."""
         self.changes = 0
         """Grows with each record. As long as it stays the same, so do all answers."""
+        self._min_id: Final = min_id
         self._lost = 0
         self._versions: Final[dict[Subject, dict[int, SchemaVersion]]] = {}
         self._by_id: Final[dict[tuple[str, int], dict[_Key, SchemaVersion]]] = {}
@@ -102,7 +103,7 @@ class State:
 
     def next_id(self, context: str) -> int:
         """An id that the context has not given out."""
-        return self.last_ids.get(context, self._lost) + 1
+        return max(self.last_ids.get(context, self._lost) + 1, self._min_id)
 
     @property
     def schema_count(self) -> int:

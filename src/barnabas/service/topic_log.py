@@ -111,6 +111,10 @@ class RecordsLost(ClientError):
         super().__init__(f"the topic {topic} has lost records: it {sign}. Restore it, and start the service again")
 
 
+def _with_advice(error: UnreadableRecords) -> UnreadableRecords:
+    return UnreadableRecords(f"{error}. Make a replica with a good copy the leader, or restore the topic")
+
+
 class Overtaken(ClientError):
     """Another process has written since this one decided."""
 
@@ -152,7 +156,11 @@ class Cursor:
         async with _consumer(cluster, 0.1) as consumer:
             await consumer.assign({place: self.positions.get(place, "earliest") for place in ends})
             while any(consumer.position(*place) < end for place, end in ends.items()):
-                if (columns := await consumer.read_columns(max_wait=0.02)) is not None:
+                try:
+                    columns = await consumer.read_columns(max_wait=0.02)
+                except UnreadableRecords as error:
+                    raise _with_advice(error) from None
+                if columns is not None:
                     for key, value in zip(columns.keys, columns.values, strict=True):
                         apply(key, value)
                     self.positions[self.topic, columns.partition] = columns.offsets[-1] + 1
@@ -198,7 +206,7 @@ class Follower(Cursor):
                     async for records in following.batches():
                         self._take(records)
                 except UnreadableRecords as error:
-                    self._damaged(error)
+                    self._damaged(_with_advice(error))
                 except ClientError as error:
                     log.warning("a service's topic cannot be read", topic=self.topic, reason=str(error))
                     await trio.sleep(_PAUSE)
@@ -216,7 +224,7 @@ class Follower(Cursor):
                     async for records in consumer.batches():
                         self._take(records)
                 except UnreadableRecords as error:
-                    self._damaged(error)
+                    self._damaged(_with_advice(error))
                     continue
                 for place in behind:  # markers and aborted records may follow the last one
                     self.positions[place] = max(self.positions[place], consumer.position(*place))
@@ -343,4 +351,4 @@ def _consumer(cluster: Cluster, wait: float = 5) -> Consumer[bytes | None, bytes
 def _may_succeed_later(error: ClientError) -> bool:
     if isinstance(error, BrokerError):
         return error.code in _FENCED or may_pass(error.code)
-    return not isinstance(error, ConfigurationError | AuthenticationFailed | RecordsLost)
+    return not isinstance(error, ConfigurationError | AuthenticationFailed | RecordsLost | UnreadableRecords)

@@ -22,7 +22,6 @@ from barnabas.service.topic_log import CompactedTopic, RecordsLost, TopicLog
 from barnabas.sql.engine.commands.log import CommandLog
 from barnabas.sql.engine.settings import Connections, EngineSettings
 from tests.simulation.scripted.registry.one_registry import play_registry
-from tests.support.logs import capture_logs
 
 TOPIC = "own_command_topic"
 
@@ -40,6 +39,11 @@ async def configs(cluster, client, nursery):
     return store.catch_up
 
 
+async def statuses(cluster, client, nursery):
+    await nursery.start((log := TopicLog(client, CompactedTopic(TOPIC, 1, 1, {}))).follow, lambda *_: None)
+    return log.catch_up
+
+
 async def offsets(cluster, client, nursery):
     store = TopicStore(
         TOPIC, WorkerSettings.parse({"bootstrap.servers": "unused:1"}), lambda _: cluster.client("client-0")
@@ -53,7 +57,7 @@ async def sql(cluster, client, nursery):
     return log.catch_up
 
 
-pytestmark = pytest.mark.parametrize("start", [registry, configs, offsets, sql])
+pytestmark = pytest.mark.parametrize("start", [registry, configs, statuses, offsets, sql])
 
 
 async def create(cluster, records, policy="compact"):
@@ -79,18 +83,11 @@ def test_a_topic_that_is_not_compacted(start):
 
 
 def test_a_damaged_batch(start):
-    """Only the registry can go on, because it never gives out the lost id again."""
-
     async def script(cluster, client, nursery):
         await create(cluster, 2)
         damage(cluster, b"Marked 0")
-        if start is registry:
-            with capture_logs() as logs:
-                await start(cluster, client, nursery)
-            assert [line["offset"] for line in logs if line["event"] == "record skipped"] == [0]
-        else:
-            with pytest.raises(UnreadableRecords, match=TOPIC):
-                await start(cluster, client, nursery)
+        with pytest.raises(UnreadableRecords, match=f"{TOPIC}.*good copy"):
+            await start(cluster, client, nursery)
 
     play_registry(script)
 

@@ -11,6 +11,7 @@ from barnabas.java import regexes, times
 from barnabas.java.dates import DatePattern, SimpleDatePattern
 from barnabas.java.numbers import double_text
 from barnabas.runtime.tls.principal_mapping import parse_rules
+from barnabas.sql.functions.scalar.regexes import regexp_replace
 
 each_engine = pytest.mark.parametrize("compiled", [regexes.compiled, regexes.compiled_with_timeouts])
 
@@ -62,6 +63,26 @@ def test_all_settings_read_a_pattern_alike(pattern, name):
 def test_stored_connectors_match_what_they_matched():
     assert postgres.matches([r"t\.Ä\w+"], "t.äußeres")
     assert matches("topics.regex", "[[:alpha:]_]+", "x_y")
+
+
+@pytest.mark.parametrize(
+    ("pattern", "text"),
+    [
+        ("(?i)müller", "MÜLLER"),
+        ("(?i)[а-я]+", "Иван"),
+        ("(?i)straße", "STRASSE"),
+        ("(?i)strasse", "Straße"),
+        ("(?i)ß+", "ßSS"),
+        ("pin.*", "pin\r1\u20282"),
+        ("(?m)^pin.*$", "pin\x851"),
+    ],
+)
+def test_stored_queries_hide_what_they_hid(pattern, text):
+    assert regexp_replace(text, pattern, "#") == "#"
+
+
+def test_a_query_can_ask_for_javas_flags():
+    assert regexp_replace("Ü\rü\r", "(?i-ud)ü.?", "#") == "Ü\r#\r"
 
 
 @pytest.mark.parametrize(("number", "text"), rows("double"))

@@ -1,7 +1,6 @@
 """Reads `_schemas` into the registry's state: as records come, and up to the end when a decision needs that.
 
-Only committed records count. An unreadable record is skipped, and logged with the reason. Its schema is lost, but its
-id is not given out again.
+Only committed records count. A damaged batch stops the registry. A whole record that makes no sense is skipped.
 """
 
 from __future__ import annotations
@@ -13,6 +12,7 @@ import trio
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import UnreadableRecords
 from barnabas.registry.records import UnreadableRecord, decode
+from barnabas.registry.settings import SKIP_DAMAGE
 from barnabas.registry.state import State
 from barnabas.runtime.logging import get_logger
 from barnabas.service.topic_log import Follower
@@ -23,9 +23,10 @@ log = get_logger("barnabas.registry.log_reader")
 class LogReader(Follower):
     """Start `run` before using the other methods."""
 
-    def __init__(self, cluster: Cluster, topic: str, state: State) -> None:
+    def __init__(self, cluster: Cluster, topic: str, state: State, skips_damage_before: int = 0) -> None:
         super().__init__(cluster, topic)
         self.state: Final = state
+        self._skips_damage_before: Final = skips_damage_before
         self.skipped = 0
         """The number of times that unreadable data was skipped."""
 
@@ -41,6 +42,8 @@ class LogReader(Follower):
 
     def _damaged(self, error: UnreadableRecords) -> None:
         """Skip one offset. Damage covers a whole batch, so this may be needed several times."""
+        if self.next >= self._skips_damage_before:
+            raise UnreadableRecords(f"{error}. To give up the schema at offset {self.next}, see {SKIP_DAMAGE}")
         self._skip(self.next, error)
         self.positions[self.topic, 0] += 1
         self._progress.announce()

@@ -11,8 +11,12 @@ import pytest
 import trio
 
 from barnabas.client.cluster import Cluster as ClientCluster
+from barnabas.client.errors import UnreadableRecords
 from barnabas.client.producer import Producer
+from barnabas.registry.log.reader import LogReader
 from barnabas.registry.records import Schema, SchemaVersion, encode
+from barnabas.registry.settings import read_settings
+from barnabas.registry.state import State
 from barnabas.registry.subjects import Subject
 from tests.simulation.scripted.registry.one_registry import TOPIC, Node, play_registry
 from tests.simulation.world.cluster import Cluster
@@ -67,23 +71,32 @@ def test_records_that_make_no_sense() -> None:
     play_registry(script)
 
 
-def test_a_damaged_batch() -> None:
-    """The id of its schema is lost, and still not given out again."""
+def test_a_damaged_batch_is_skipped_only_where_the_operator_says() -> None:
+    """An imported schema may have any id, so nothing in the topic tells which one was lost."""
 
     async def script(cluster: Cluster, client: ClientCluster, nursery: trio.Nursery) -> None:
-        old, new = Node(), Node()
-        await old.start(client, nursery)
-        ids = [await old.register(name) for name in ("A", "Damaged")]
+        async with Producer(client) as producer:
+            for key, value in (schema_record(id=1), schema_record(id=7, schema='"Damaged"')):
+                await producer.send(TOPIC, value, key=key, timestamp=1)
         (platter,) = cluster.brokers[0].platters.values()
         log = next(inode for _, inode in platter.files() if b"Damaged" in inode.data)
         platter.rot(log, log.data.index(b"Damaged"), platter.random)
-        await new.start(client, nursery)
-        assert new.reader.skipped
-        assert [version.id for version in new.reader.state.versions(Subject(".", "s"))] == ids[:1]
-        ids.append(await new.register("C", "t"))
-        assert ids == sorted(set(ids))
+        with pytest.raises(UnreadableRecords, match=r"barnabas\.schema\.skip\.damage\.before"):
+            await Node().start(client, nursery)
+        with pytest.raises(UnreadableRecords):
+            await nursery.start(LogReader(client, TOPIC, State(), 1).run)
+        await nursery.start((reader := LogReader(client, TOPIC, State(min_id=100), 2)).run)
+        assert (reader.skipped, reader.state.schema_count) == (1, 1)
+        assert reader.state.next_id(".") == reader.state.next_id(".other") == 100
 
     play_registry(script)
+
+
+def test_damage_is_not_skipped_without_a_safe_id() -> None:
+    given = {"kafkastore.bootstrap.servers": "127.0.0.1:1", "barnabas.schema.skip.damage.before": "2"}
+    with pytest.raises(ValueError, match=r"needs barnabas\.schema\.min\.id"):
+        read_settings(given)
+    assert read_settings(given | {"barnabas.schema.min.id": "100"}).min_id == 100
 
 
 def test_no_id_is_left() -> None:

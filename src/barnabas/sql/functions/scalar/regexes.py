@@ -20,7 +20,8 @@ define = Category("Regular expressions")
 def _compiled(pattern: str) -> Any:
     if len(pattern) > LIMITS.regex_length:
         raise EvaluationError(f"a regular expression may have at most {LIMITS.regex_length:,} characters")
-    return regexes.compiled_with_timeouts(pattern)
+    # With Java's defaults, a stored query that hides text with REGEXP_REPLACE would hide less than it did.
+    return regexes.compiled_with_timeouts(pattern, folds=True)
 
 
 def _matches(pattern: str, text: str) -> Iterator[Any]:
