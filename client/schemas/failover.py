@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _TYPE: Final = "application/vnd.schemaregistry.v1+json"
+_LOGIN: Final = "basic.auth.user.info (in Python, basic_auth_user_info)"
 _PORTS: Final = {"http": 80, "https": 443}
 _CONNECT_SECONDS: Final = 10.0
 _ANSWER_SECONDS: Final = 10.0
@@ -65,7 +66,7 @@ class Asking:
             raise ConfigurationError(f"{next(iter(tls))} has no meaning unless the registry's address is https://")
         user = basic_auth_user_info if basic_auth_user_info is not None else self._nodes[0].user
         if user is not None and ":" not in user:
-            raise ConfigurationError("basic_auth_user_info is user:password")
+            raise ConfigurationError(f"{_LOGIN} is user:password")
         self._headers: Final = [("Accept", f"{_TYPE}, application/json"), ("Content-Type", _TYPE)]
         self._token: Final = token
         if token is None and user is not None:
@@ -144,7 +145,7 @@ def _nodes_of(url: str) -> list[_Node]:
             raise
     raise ConfigurationError(
         "the schema registry's URL is not of the form http://user:password@host:8081; percent-encode characters such "
-        "as / , # ? [ in the password, or give it in basic_auth_user_info"
+        f"as / , # ? [ in the password, or give it in {_LOGIN}"
     )
 
 
@@ -175,7 +176,7 @@ class _Node:
 
 def _read(read: Callable[[Any], T], node: _Node, status: int, answer: bytes) -> T:
     if status == 401:
-        raise AuthenticationFailed(f"schema registry: {node} refuses the login; give the right basic_auth_user_info")
+        raise AuthenticationFailed(f"schema registry: {node} refuses the login; give the right {_LOGIN}")
     try:
         found = json.loads(answer)
         if status == 200:

@@ -49,7 +49,8 @@ async def running_worker(
     """
     if settings.idle:
         log.warning("settings have no effect", settings=sorted(settings.idle))
-    api = Api(settings.rest, _brokers(settings, security) if settings.rest.has_kafka_login else None)
+    brokers = _brokers(settings, security) if settings.rest.has_kafka_login else None
+    api = Api(settings.rest, brokers)
 
     def missing() -> list[str]:
         return ["the brokers"] if api.herder is None else []
@@ -62,6 +63,12 @@ async def running_worker(
             async with worker, Herder.open(worker, settings.worker, settings.rest.worker_id(url)) as herder:
                 _add_metrics(metrics, herder)
                 try:
+                    if brokers is not None and not await brokers.have_authorizer():
+                        log.warning(
+                            "the brokers have no authorizer, so every Kafka user is an administrator of Connect, and "
+                            "may use its files and config providers",
+                            advice="set authorizer.class.name on all nodes, or let in only the users of a file",
+                        )
                     for connector in connectors:
                         await _create(herder, connector)
                     api.herder = herder

@@ -112,7 +112,11 @@ def _has_kafka_login(reader: web.Reader, given: Mapping[str, str], named: Sequen
     if reader.text(LOGIN).lower() != "auto":
         return reader.flag(LOGIN)
     protocols = [given.get("kafka.security.protocol", ""), *(it.security.get("security_protocol", "") for it in named)]
-    return not reader.text(USERS) and any(takes_kafka_users("AUTO", each, has_file=False) for each in protocols)
+    try:
+        return not reader.text(USERS) and any(takes_kafka_users("AUTO", each, has_file=False) for each in protocols)
+    except ValueError as error:
+        reader.mistakes.append(f"{LOGIN}: {error}")
+        return False
 
 
 def _clusters(given: Mapping[str, str], named: Sequence[ClusterSettings], name: str) -> Sequence[ClusterSettings]:

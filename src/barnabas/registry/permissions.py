@@ -98,21 +98,25 @@ class TopicRights(Rights):
     known: dict[Permission, bool] = field(default_factory=dict)
 
     def allow(self, operation: Operation, subject: Subject | None) -> bool:
-        for permission in permissions_for(operation, subject):
-            if permission not in self.known:
-                raise Undecided(permission)
-            if self.known[permission]:
-                return True
-        return False
+        return all(any(map(self._has, choices)) for choices in permissions_for(operation, subject))
+
+    def _has(self, permission: Permission) -> bool:
+        if permission not in self.known:
+            raise Undecided(permission)
+        return self.known[permission]
 
 
-def permissions_for(operation: Operation, subject: Subject | None) -> list[Permission]:
-    """Any one is enough. A subject that ends in neither `-key` nor `-value` follows a topic of its own name."""
+def permissions_for(operation: Operation, subject: Subject | None) -> list[list[Permission]]:
+    """A user needs one from each list. A subject without `-key` or `-value` follows a topic of its own name.
+
+    A context may describe this cluster's topics or another's, so both `orders` and `:.context:orders` must allow it.
+    """
     subject = _as_stored(subject)
     if subject is None or subject.is_context or subject.context == GLOBAL_CONTEXT:
-        return [on_cluster(AclOperation.DESCRIBE if operation is Operation.READ else AclOperation.ALTER_CONFIGS)]
+        return [[on_cluster(AclOperation.DESCRIBE if operation is Operation.READ else AclOperation.ALTER_CONFIGS)]]
     topic = re.sub(r"(?<=.)-(key|value)\Z", "", subject.name)
-    return [on_topic(each, topic) for each in _ON_TOPIC[operation]]
+    names = dict.fromkeys([topic, subject.scope + topic])
+    return [[on_topic(each, name) for each in _ON_TOPIC[operation]] for name in names]
 
 
 def _as_stored(subject: Subject | None) -> Subject | None:

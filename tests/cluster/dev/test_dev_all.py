@@ -74,10 +74,14 @@ def test_a_line_passes_all_parts_of_a_secure_platform(tmp_path: Path, monkeypatc
         must(f'sql --set auto.offset.reset=earliest -e "{STATEMENTS}"')
         wait_until_seen(1)
         assert "lines" in must("sql -e 'SHOW CONNECTORS;'")
+        with (directory / "secure" / "registry.users").open("a") as users:
+            users.write("anna: secret\n")
         must("dev kill registry --dir cluster")
         assert not status()["ready"]
         must("dev start schema-registry --dir cluster")
         eventually(lambda: status()["ready"])
+        subjects = dev.cluster["schema.registry.url"] + "/subjects"
+        assert "lines-value" in httpx.get(subjects, auth=("anna", "secret"), verify=trust, timeout=SECONDS).text
         must("acl allow barnabas-connect write --topic lines")
         must("acl allow barnabas-sql read --topic lines")
         must("acl allow barnabas-sql write --topic SEEN")

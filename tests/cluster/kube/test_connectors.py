@@ -16,7 +16,7 @@ pytestmark = pytest.mark.cluster
 def running(monkeypatch):
     with kafka() as started:
         url = started.connect_url
-        monkeypatch.setattr(workers, "url_of", lambda _: url)
+        monkeypatch.setattr(workers, "url_of", lambda _, encrypts: url)
         yield started
 
 

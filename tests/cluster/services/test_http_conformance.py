@@ -98,9 +98,11 @@ class Site:
         except AuthenticationFailed:
             return None
 
-    def audited(self, role):
+    def last_change(self, role):
         lines = [json.loads(it) for it in (self.folder / f"{role}.log").read_text().splitlines() if '"audit"' in it]
-        return [(each["user"], each["action"]) for each in lines]
+        first, last = (each for each in lines if each["id"] == lines[-1]["id"])
+        assert first["outcome"] == "attempted"
+        return last["user"], last["action"], last["outcome"]
 
 
 @pytest.fixture(scope="module")
@@ -249,20 +251,49 @@ def test_subjects_follow_their_topics(http, site):
         browser.get("/connectors")
 
 
+def test_a_context_needs_acls_of_its_own(http, site):
+    def status(user, path, body=None):
+        return http.request("POST" if body else "GET", site.urls["registry"] + path, json=body, auth=user).status_code
+
+    path, context = "/subjects/:.far:sales-value/versions", (":.far:", "write", ("pattern", "prefixed"))
+    id = http.post(site.urls["registry"] + path, json=record("Far"), auth=site.boss).json()["id"]
+    here, both = site.user(("sales", "all")), site.user(("sales", "write"), context)
+    denied = site.user(("*", "all"), ("sales", "all", ("permission", "deny")))
+    for body in None, record("Far"):
+        assert [status(user, path, body) for user in (here, denied, both)] == [403, 403, 200]
+    assert status(both, f"/schemas/ids/{id}?subject=sales-value") == 200
+    stranger = site.user()
+    for name in "sales-value", "missing-value":
+        paths = f"/subjects/:.far:{name}/versions", *(f"/schemas/ids/{it}?subject={name}" for it in (id, 999))
+        assert {status(stranger, each) for each in paths} == {403}
+
+
 def test_changes_are_audited_at_any_log_level(http, site):
     user, urls = site.user(("noted", "all")), site.urls
-    with Browser(urls["console"], "local") as browser:
-        browser.log_in(*user)
+    token = {"authorization": f"Bearer {site.issuer.token('somebody-else', login=user[0])}"}
+    with Browser(urls["console"], "local", headers=token) as browser:
         browser.agree(browser.preview("topic-create", topic="noted"), status=None)
-    http.post(f"{urls['registry']}/subjects/noted-key/versions", json=record("N"), auth=user).raise_for_status()
+    http.delete(f"{urls['registry']}/subjects/noted-key", auth=user)
+    http.post(f"{urls['sql']}/ksql", json={"ksql": "DROP STREAM noted;"}, auth=user)
+    http.delete(f"{urls['connect']}/connectors/noted", auth=user)
+    assert {site.last_change(role)[2] for role in ("registry", "sql", "connect")} == {"failed"}
+    http.post(f"{urls['registry']}/subjects/noted-key/versions", json=record("N"), headers=token).raise_for_status()
     http.post(f"{urls['sql']}/ksql", json={"ksql": "DROP STREAM IF EXISTS noted;"}, auth=user).raise_for_status()
     for who, status in (user, 403), (site.boss, 200):
         assert (
             http.put(f"{urls['connect']}/admin/loggers/root", json={"level": "ERROR"}, auth=who).status_code == status
         )
-    assert [site.audited(role)[-1] for role in COMMANDS] == [
-        (user[0], "POST /subjects/noted-key/versions"),
-        (site.boss[0], "PUT /admin/loggers/root"),
-        (user[0], "DropSource"),
-        (user[0], "topic-create"),
+    assert [site.last_change(role) for role in COMMANDS] == [
+        (user[0], "POST /subjects/noted-key/versions", "succeeded"),
+        (site.boss[0], "PUT /admin/loggers/root", "succeeded"),
+        (user[0], "DropSource", "succeeded"),
+        (user[0], "topic-create", "succeeded"),
     ]
+
+
+def test_connect_warns_if_every_user_is_an_administrator(tmp_path):
+    with testing.kafka(secure=True, settings={"authorizer.class.name": ""}) as kafka:
+        own = kafka.access.service_settings() | {"bootstrap.servers": kafka.bootstrap, "authentication.method": "AUTO"}
+        with service("connect", tmp_path, own) as process:
+            url_of(process)
+    assert "every Kafka user is an administrator" in (tmp_path / "connect.log").read_text()

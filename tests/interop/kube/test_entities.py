@@ -85,6 +85,11 @@ def test_a_connector_runs(shop):
     produce(shop, "billing", "orders", "for-the-sink")
     [worker] = (pod for pod in shop.kubelet.pods if pod.name.startswith("pipes-connect"))
     shop.until(lambda: "for-the-sink" in worker.log.read_text(), "the sink prints the record")
+    url = shop.plane.get("kafkaconnects", "pipes")["status"]["url"]
+    login = b"Basic " + base64.b64encode(f"pipes:{shop.secret('pipes')['password']}".encode())
+    done = inside(shop, sys.executable, "-c", REQUEST, url, shop.secret("pipes-connect-api-cert")["ca.crt"], login, "")
+    assert url.startswith("https:")
+    assert "applies_acls" in done.stdout, done.stderr
 
 
 def test_the_services_work_together(shop):

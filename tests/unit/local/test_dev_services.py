@@ -107,3 +107,13 @@ def test_added_logins_outlive_a_start(tmp_path):
     prepare(Layout(tmp_path, 1, 1, secure=True, services=("schema-registry",)))
     assert "shop: secret\n" in users.read_text()
     assert "stale" not in users.read_text()
+
+
+@pytest.mark.parametrize("overrides", [(), ("registry:barnabas.http.permissions.file=rules",)])
+def test_a_new_cluster_has_files_for_more_users(tmp_path, overrides):
+    for each in (), overrides:
+        prepare(Layout(tmp_path, 1, 1, secure=True, overrides=each, services=("schema-registry", "connect")))
+    for role, has_only_the_file in ("registry", bool(overrides)), ("connect", False):
+        users, [settings] = tmp_path / "secure" / f"{role}.users", tmp_path.glob(f"{role}-*/*.properties")
+        assert str(users) in settings.read_text()
+        assert ("admin:" in users.read_text()) == ("AUTO" not in settings.read_text()) == has_only_the_file

@@ -79,3 +79,21 @@ async def test_a_body_that_is_too_large_is_refused_as_clients_know_it(registry: 
     answer = await registry(HttpRequest(head, read))
     message = "the body is larger than 1000 bytes"
     assert (answer.status, json.loads(answer.body)) == (413, {"error_code": 413, "message": message})
+
+
+@pytest.mark.parametrize(
+    ("headers", "status"),
+    [
+        ({}, 200),
+        ({"User-Agent": "Mozilla/5.0 (Windows NT 10.0) PowerShell/7.4"}, 200),
+        ({"User-Agent": "node", "Accept-Language": "*", "Sec-Fetch-Mode": "cors"}, 200),
+        ({"User-Agent": "Mozilla/5.0 (KHTML, like Gecko) Chrome/140"}, 421),
+        ({"User-Agent": "node", "Accept-Language": ""}, 421),
+        ({"Sec-Fetch-Site": "same-origin", "Sec-Fetch-Mode": "cors"}, 421),
+        ({"Origin": "http://registry"}, 421),
+    ],
+)
+async def test_browsers_need_a_known_host(registry: Handler, headers: dict[str, str], status: int) -> None:
+    for known, expected in ((), status), (("registry",), 200):
+        pages = guarded(lambda *_: registry, RegistrySettings("", allowed_hosts=known))
+        assert (await ask(pages, "GET", "/subjects", **headers))[0] == expected

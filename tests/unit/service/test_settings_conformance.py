@@ -13,8 +13,8 @@ from barnabas.sql.rest import settings as sql
 BROKERS = {"bootstrap.servers": "127.0.0.1:1"}
 
 
-def listener(service, name, text):
-    given, mistakes = {f"barnabas.http.{name}": text}, []
+def listener(service, name, text, more=None):
+    given, mistakes = {f"barnabas.http.{name}": text, **(more or {})}, []
     if service is registry:
         return registry.read_settings(given | {"kafkastore.bootstrap.servers": "127.0.0.1:1"})
     if service is console:
@@ -51,3 +51,14 @@ def test_flags(service):
     assert [listener(service, "allow.anonymous", text).allows_anonymous for text in ("TRUE ", "False")] == [True, False]
     with pytest.raises((ValueError, SettingsError), match="neither true nor false"):
         listener(service, "allow.anonymous", "yes")
+
+
+@pytest.mark.parametrize("service", [registry, connect, sql, console])
+def test_auto_is_refused_where_only_certificates_log_in(service, tmp_path):
+    prefix = {registry: "kafkastore.", console: "kafka."}.get(service, "")
+    auto = "barnabas.console.login" if service is console else "authentication.method"
+    given = {auto: "auto", f"{prefix}security.protocol": "SSL"}
+    with pytest.raises((ValueError, SettingsError), match=r"no login.*barnabas\.http\.users\.file"):
+        listener(service, "users.file", "", given)
+    (tmp_path / "users").write_text("anna: secret")
+    listener(service, "users.file", str(tmp_path / "users"), given)

@@ -1,10 +1,18 @@
 """The part of the services' conformance suite that needs no cluster."""
 
+import base64
+import json
+import time
+from contextlib import nullcontext
+
 import pytest
 import trio
 
 from barnabas.connect.rest import app as connect
+from barnabas.console.frame.links import Link
+from barnabas.console.oidc.provider import _access
 from barnabas.console.properties import read_settings
+from barnabas.console.settings import ClusterSettings
 from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.brokers import Brokers
 from barnabas.service.access.credentials import Credentials
@@ -68,3 +76,29 @@ async def test_a_kafka_user_does_not_get_the_rights_of_a_namesake_in_the_file(tm
     gate = Gate("", read_users(tmp_path / "users"), Scripted())
     assert (await gate.log_in(ANNA, "")).is_kafka_user
     assert not (await gate.log_in(Credentials("anna", "other"), "")).is_kafka_user
+
+
+def token_for(seconds):
+    claims = json.dumps({"sub": "anna", "exp": time.time() + seconds}).encode()
+    return Credentials.of_token(f"a.{base64.urlsafe_b64encode(claims).decode().rstrip('=')}.c")
+
+
+async def test_an_expired_token_is_refused_while_the_brokers_are_silent():
+    with pytest.raises(AccessError) as refused:
+        await Scripted(503).granted(token_for(-1))
+    assert refused.value.status == 401
+
+
+async def test_a_session_ends_with_its_token_between_two_checks(autojump_clock):
+    link = Link(ClusterSettings("test", "127.0.0.1:1", {"security_protocol": "SASL_PLAINTEXT"}), token_for(3600))
+    link.admin = nullcontext()
+    with trio.move_on_after(3601):
+        await link.run(check_seconds=7200)
+    assert link.is_revoked
+    assert trio.current_time() > 3000
+
+
+@pytest.mark.parametrize("promised", [None, 7200])
+async def test_a_provider_cannot_promise_more_time_than_its_token_has(autojump_clock, promised):
+    _, end = _access({"token_type": "Bearer", "access_token": token_for(3600).secret, "expires_in": promised})
+    assert 3000 < end <= 3600

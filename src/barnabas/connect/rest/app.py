@@ -106,10 +106,11 @@ class Api:
                 else _error(503, _STARTING)
             )
         call = Call(self.herder, request, await caller.named_by_brokers())
-        if method != "GET" and route != _VALIDATE:
-            named = {"name": str((await call.body()).get("name"))[:1000]} if route == "POST /connectors" else {}
-            audit("connect", call.caller.name, f"{method} {path}", **named)
-        return await handler(call)
+        if method == "GET" or route == _VALIDATE:
+            return await handler(call)
+        named = {"name": str((await call.body()).get("name"))[:1000]} if route == "POST /connectors" else {}
+        with audit("connect", call.caller.name, f"{method} {path}", **named):
+            return await handler(call)
 
     def _path_of(self, request: Request) -> str:
         """Still quoted, because a connector's name may have a slash."""

@@ -50,12 +50,12 @@ def read_rest_settings(given: Mapping[str, str], mistakes: list[str]) -> RestSet
     """Adds to `mistakes`."""
     reader = web.Reader({**DEFAULTS, **given})
     listener, host = web.read_web_settings(reader), reader.text("rest.advertised.host.name")
-    users = users_of_setting(reader.text(USERS), reader.mistakes)
     has_file, has_kafka_login = bool(reader.text(USERS)), False
     try:
         has_kafka_login = takes_kafka_users(reader.text(METHOD), given.get("security.protocol", ""), has_file=has_file)
     except ValueError as error:
         reader.mistakes.append(str(error))
+    users = users_of_setting(reader.text(USERS), reader.mistakes, may_be_empty=has_kafka_login)
     has_login = has_file or has_kafka_login
     try:
         listener.check_exposure(has_login=has_login, how_to_log_in=f"set {METHOD}=BASIC, set {USERS}")

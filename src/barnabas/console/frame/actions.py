@@ -9,6 +9,7 @@ from starlette.responses import Response
 
 from barnabas.console.frame.area import Action
 from barnabas.console.frame.forms import Field, Form
+from barnabas.console.frame.jobs import Job
 from barnabas.console.frame.names import visible
 from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.problems import EXPECTED, Problem, explain
@@ -16,6 +17,7 @@ from barnabas.console.frame.state import Message
 from barnabas.console.frame.visit import Visit
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.audit import audit
+from barnabas.service.access.permissions import AccessError
 
 log = get_logger("barnabas.console")
 
@@ -100,6 +102,17 @@ def _preview_page(
     )
 
 
+async def _user_of(visit: Visit) -> str | None:
+    """The name that the brokers have for the user."""
+    if (credentials := visit.link.credentials) is None or not credentials.is_token:
+        return visit.user
+    try:
+        caller = await visit.console.gates[visit.cluster.name].verify(credentials)
+        return (await caller.named_by_brokers()).name
+    except AccessError as error:
+        raise Problem(str(error), 403 if error.status == 401 else error.status) from None
+
+
 async def _carry_out(action: Action, visit: Visit) -> Response:
     session, key = visit.kept_session(), visit.form.raw("_plan")
     session.forget_old_plans()
@@ -113,14 +126,21 @@ async def _carry_out(action: Action, visit: Visit) -> Response:
     del session.previews[key]
     command = visit.command(*plan.command, stdin=plan.stdin)
     then = plan.then or _back(visit)
-    log.info("action", action=action.name, summary=plan.summary, user=visit.user, cluster=visit.cluster.name)
-    audit("console", visit.user, action.name, summary=plan.summary, cluster=visit.cluster.name)
-    if plan.job is not None:
-        job = visit.start_job(plan.summary, plan.job, command=command, then=then, plan=plan)
+    user = await _user_of(visit)
+    log.info("action", action=action.name, summary=plan.summary, user=user, cluster=visit.cluster.name)
+    audited = audit("console", user, action.name, summary=plan.summary, cluster=visit.cluster.name)
+    if (work := plan.job) is not None:
+
+        async def run(job: Job) -> str | None:
+            with audited:
+                return await work(job)
+
+        job = visit.start_job(plan.summary, run, command=command, then=then, plan=plan)
         return visit.redirect(job.url)
     if plan.run is not None:
         try:
-            session.message = Message(await plan.run() or "Done.", command)
+            with audited:
+                session.message = Message(await plan.run() or "Done.", command)
         finally:
             await visit.link.changed(plan)
     return visit.redirect(then)

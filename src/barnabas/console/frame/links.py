@@ -6,6 +6,7 @@ another may see.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, Final, TypeVar, cast
 
@@ -136,8 +137,8 @@ class Link:
             with self._scope:
                 async with self.admin, trio.open_nursery() as self._nursery:
                     self.opened.set()
-                    if self.grant is not None:
-                        self.start_soon(self._keep_fresh, self.grant)
+                    if self.login is not None:
+                        self.start_soon(self._end_with, self.login)
                     while True:
                         await trio.sleep(check_seconds)
                         await self.check_login()
@@ -160,8 +161,12 @@ class Link:
             if error.status == 401:
                 self.revoke(str(error))
 
-    async def _keep_fresh(self, grant: Grant) -> None:
-        self.revoke(await grant.keep_fresh())
+    async def _end_with(self, login: Credentials | Grant) -> None:
+        if isinstance(login, Grant):
+            self.revoke(await login.keep_fresh())
+        else:
+            await trio.sleep(max(0, login.expires - time.time()))
+            self.revoke("the token has expired")
 
     def revoke(self, reason: str) -> None:
         """Close the link, and make its browsers log in again."""

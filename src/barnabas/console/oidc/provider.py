@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -142,7 +143,7 @@ def _access(answer: Mapping[str, Any]) -> tuple[Credentials, float]:
     access = Credentials.of_header(f"{answer.get('token_type')} {answer.get('access_token') or ''}")
     if access is None or not access.is_token:
         raise ProviderError("there is no bearer token")
-    return access, trio.current_time() + float(answer.get("expires_in") or inf)
+    return access, trio.current_time() + min(float(answer.get("expires_in") or inf), access.expires - time.time())
 
 
 @contextmanager

@@ -7,8 +7,9 @@ from msgspec.structs import replace
 from barnabas.client.errors import ClientError
 from barnabas.connect.client import ConnectClient, WorkerError
 from barnabas.kube.api.objects import GROUP, SECRET, Key, Object, key_of, timestamp
+from barnabas.kube.certificates.authority import first_of
 from barnabas.kube.cluster.access import cluster_key
-from barnabas.kube.connect import workers
+from barnabas.kube.connect import tls, workers
 from barnabas.kube.connect.spec import CONNECT, CONNECTOR, ConnectorSpec, ConnectorStatus, Restarts
 from barnabas.kube.connect.steps import Connector, Running, Step, config_of, has_rested, next_step
 from barnabas.kube.entities.secrets import texts_in
@@ -67,7 +68,13 @@ class Connectors(Reconciler[ConnectorSpec, ConnectorStatus]):
         secret = await self.context.api.get(SECRET, connect.namespace, workers.secret_of(connect))
         if not (password := texts_in(secret).get("password")):
             raise NotReady("ClusterNotReady", f"the KafkaConnect {connect} has no workers yet")
-        return ConnectClient(workers.url_of(connect), login=f"{workers.API_USER}:{password}", timeout=60)
+        trusted = texts_in(secret).get(tls.CA_FILE)
+        return ConnectClient(
+            workers.url_of(connect, encrypts=bool(trusted)),
+            login=f"{workers.API_USER}:{password}",
+            tls={"ssl_cafile": first_of(trusted)} if trusted else None,  # any text but PEM would be taken for a path
+            timeout=60,
+        )
 
     async def _take(self, step: Step, client: ConnectClient, connector: Connector) -> ConnectorStatus:
         name, status = connector.name, connector.status

@@ -22,6 +22,7 @@ class ConnectSpec(Connection, frozen=True):
     """A group of Connect workers, for any Kafka cluster."""
 
     replicas: Count = 3
+    api_tls: bool | None = None
     group_id: str | None = None
     config_storage_topic: str | None = None
     offset_storage_topic: str | None = None

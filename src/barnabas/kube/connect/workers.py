@@ -18,11 +18,11 @@ from barnabas.kube.api.objects import (
 )
 from barnabas.kube.cluster.names import NAMESPACE, RESTORE_PAGE
 from barnabas.kube.cluster.spec import KAFKA
-from barnabas.kube.connect import groups
+from barnabas.kube.connect import groups, tls
 from barnabas.kube.connect.spec import CONNECT, ConnectSpec, ConnectStatus, ConnectTemplate
 from barnabas.kube.entities import workloads
 from barnabas.kube.entities.connections import Credentials, credentials_of
-from barnabas.kube.entities.secrets import Secrets
+from barnabas.kube.entities.secrets import Secrets, texts_in
 from barnabas.kube.entities.settings import merged
 from barnabas.kube.entities.workloads import FOLDER, Workload
 from barnabas.kube.runtime.conditions import is_ready
@@ -43,15 +43,15 @@ _DEFAULTS: Final = {
 """Strimzi's, so that moved workers find their connectors and offsets."""
 
 
-def url_of(connect: Key) -> str:
-    return f"http://{connect.name}-connect-api.{connect.namespace}.svc:{_PORT}"
+def url_of(connect: Key, *, encrypts: bool) -> str:
+    return f"{'https' if encrypts else 'http'}://{connect.name}-connect-api.{connect.namespace}.svc:{_PORT}"
 
 
 def secret_of(connect: Key) -> str:
     return workloads.secret_name(f"{connect.name}-connect")
 
 
-def worker_settings(spec: ConnectSpec, credentials: Credentials) -> dict[str, str]:
+def worker_settings(spec: ConnectSpec, credentials: Credentials, *, encrypts: bool) -> dict[str, str]:
     fixed = {
         "group.id": spec.group_id,
         "config.storage.topic": spec.config_storage_topic,
@@ -64,7 +64,13 @@ def worker_settings(spec: ConnectSpec, credentials: Credentials) -> dict[str, st
         **workloads.PAGES,
         **credentials.properties(FOLDER),
     }
-    return merged(_DEFAULTS, spec.config, {name: value for name, value in fixed.items() if value is not None})
+    defaults = dict(_DEFAULTS)
+    if encrypts:
+        defaults["authentication.method"] = "AUTO"
+        fixed["listeners"] = f"https://0.0.0.0:{_PORT}"
+        fixed["listeners.https.ssl.keystore.type"] = "PEM"
+        fixed["listeners.https.ssl.keystore.location"] = f"{FOLDER}/{tls.SERVER_FILE}"
+    return merged(defaults, spec.config, {name: value for name, value in fixed.items() if value is not None})
 
 
 def _beside(context: Context, kafka: Object) -> list[Key]:
@@ -86,23 +92,29 @@ class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
         stored = await secrets.own(secret_of(resource.key))
         _check_adopted(resource, stored)
         password = workloads.password_of(stored)
+        service = Key(resource.namespace, f"{resource.name}-connect-api")
+        encrypts = tls.is_wanted(spec, resource.status.url, texts_in(stored))
+        certificates = tls.files_of(service, texts_in(stored), self.context.now()) if encrypts else {}
         workload = Workload(
             name=f"{resource.name}-connect",
-            service=f"{resource.name}-connect-api",
+            service=service.name,
             port=_PORT,
             image=spec.image or self.context.image,
             replicas=spec.replicas,
             arguments=["connect", "worker", "--override", "rest.advertised.host.name=$(POD_NAME)"],
             password=password,
-            settings=worker_settings(spec, credentials),
-            files={**credentials.files, "users": f"{API_USER}: {password}\n"},
+            settings=worker_settings(spec, credentials, encrypts=encrypts),
+            files={**credentials.files, **certificates, "users": f"{API_USER}: {password}\n"},
             other_secrets=[await secrets.read(name) for name in _secrets_in(spec.template)],
             resources=spec.resources,
             pod=spec.template.pod,
             container=spec.template.connect_container,
         )
         waiting = await workloads.keep_workload(self.context, resource, workload)
-        status = ConnectStatus(url_of(resource.key), spec.replicas, f"{workloads.NAME_LABEL}={workload.name}")
+        if encrypts:
+            await secrets.write(f"{service.name}-cert", {"ca.crt": certificates[tls.CA_FILE]})
+        url = url_of(resource.key, encrypts=encrypts)
+        status = ConnectStatus(url, spec.replicas, f"{workloads.NAME_LABEL}={workload.name}")
         warnings += [f"spec.{name} has no effect" for name in _UNUSED if name in to_builtins(spec)]
         return Outcome(status, not waiting, "PodsNotReady" if waiting else "Reconciled", waiting or "", warnings)
 

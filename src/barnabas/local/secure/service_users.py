@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import Final
 
 from barnabas.local.secure.access import ClientAccess
 from barnabas.local.secure.protection import write_secret
+
+_BESIDE_KAFKA: Final = b"# While this line is here, Kafka's users log in too. Add others as `name: password`."
+_OF_FILES: Final = ("barnabas.http.users.file", "barnabas.http.permissions.file", "authentication.")
 
 
 def user_of(role: str) -> str:
@@ -26,12 +30,19 @@ def login_of(role: str, admin: ClientAccess) -> ClientAccess:
     return replace(admin, username=user_of(role), password=file.read_text(encoding="ascii"))
 
 
-def login_settings(file: Path, logins: Sequence[ClientAccess]) -> dict[str, str]:
-    """Kafka's users log in, unless the service has a file of users. That gets these logins, beside its other lines."""
+def takes_kafka_users(file: Path) -> bool:
+    """A file of users that an earlier release or a person has made is the service's only login."""
+    return not file.exists() or _BESIDE_KAFKA in file.read_bytes().splitlines()
+
+
+def login_settings(file: Path, logins: Sequence[ClientAccess], overridden: Collection[str]) -> dict[str, str]:
+    """If the file is the only login, it gets these logins beside its other lines."""
     if not file.exists():
-        return {"authentication.method": "BASIC"}
+        write_secret(file, _BESIDE_KAFKA + b"\n")
+    if takes_kafka_users(file) and not any(name.startswith(_OF_FILES) for name in overridden):
+        return {"barnabas.http.users.file": str(file), "authentication.method": "AUTO"}
     ours = {login.username.encode(): f"{login.username}: {login.password}".encode() for login in logins}
-    lines = file.read_bytes().splitlines()
+    lines = [line for line in file.read_bytes().splitlines() if line != _BESIDE_KAFKA]
     others = [line for line in lines if re.split(rb"[:=\s]", line.lstrip())[0] not in ours]
     write_secret(file, b"\n".join([*ours.values(), *others, b""]))
     return {"barnabas.http.users.file": str(file)}

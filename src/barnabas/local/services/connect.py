@@ -42,7 +42,7 @@ class Connect(Service):
         if site.access is None:
             return settings
         users = site.security_directory / "connect.users"
-        logins = login_settings(users, [site.access, login_of("sql", site.access)])
+        logins = login_settings(users, [site.access, login_of("sql", site.access)], site.overridden)
         login = login_of(self.role, site.access)
         if registry:
             settings["schema.registry.basic.auth.user.info"] = login.user_info

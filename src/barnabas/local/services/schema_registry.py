@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.local.secure.protection import AUTHORITY_FILE, NODE_FILE, write_secret
-from barnabas.local.secure.service_users import login_of, login_settings
+from barnabas.local.secure.service_users import login_of, login_settings, takes_kafka_users
 from barnabas.local.services.grants import OWN_TOPIC, Grant
 from barnabas.local.services.service import Program, Service, Site
 
@@ -35,12 +35,9 @@ class SchemaRegistry(Service):
         if site.access is None:
             return settings
         users = site.security_directory / _USERS
-        if "barnabas.http.permissions.file" in site.overridden:
-            users.touch(0o600)
         brokers = login_of("broker", site.access)
-        logins = login_settings(
-            users, [site.access, brokers, login_of("connect", site.access), login_of("sql", site.access)]
-        )
+        callers = [site.access, brokers, login_of("connect", site.access), login_of("sql", site.access)]
+        logins = login_settings(users, callers, site.overridden)
         write_secret(site.security_directory / _BROKERS_LOGIN, f"basic.auth.user.info={brokers.user_info}\n")
         return settings | {
             "ssl.keystore.type": "PEM",
@@ -56,7 +53,7 @@ class SchemaRegistry(Service):
         ]
 
     def grants_of_brokers(self, security_directory: Path) -> Sequence[Grant]:
-        return () if (security_directory / _USERS).exists() else [Grant("TOPIC", "*", "READ")]
+        return [Grant("TOPIC", "*", "READ")] if takes_kafka_users(security_directory / _USERS) else ()
 
     def broker_settings(self, url: str, security_directory: Path | None) -> dict[str, str]:
         """Brokers ask the registry about the records of topics with `confluent.value.schema.validation`."""

@@ -73,17 +73,18 @@ def _salts(seen: Examination) -> Iterator[Finding]:
 
 
 def _permissions(seen: Examination) -> Iterator[Finding]:
-    """Brokers that check no permissions, though other machines can connect to them."""
+    """Brokers that check no permissions, though several people may use them."""
     configs = {int(broker): config for broker, config in seen.broker_configs.items() if config.get("listeners")}
     without = [broker for broker, config in configs.items() if not config.get("authorizer.class.name")]
-    if any(_is_reachable(configs[broker]) for broker in without):
+    if any(_is_shared(configs[broker]) for broker in without):
         some = len(without) < len(configs)
         yield Finding(
             Severity.WARNING if some else Severity.NOTE,
             "permissions-for-everybody",
             named_brokers(without),
             "no authorizer here, though others have one" if some else "no authorizer checks who may do what",
-            "everybody who can connect may read, write and delete everything",
+            "everybody who can connect may read, write and delete everything, and is an administrator of Connect "
+            "workers that take Kafka's users, with their files and config providers",
             "set authorizer.class.name and super.users on all nodes, and use `barnabas acl allow` "
             "(docs/operate/security.md)",
         )
@@ -110,10 +111,10 @@ def _differing(seen: Examination) -> Iterator[Finding]:
             )
 
 
-def _is_reachable(config: Mapping[str, str | None]) -> bool:
-    """Whether other machines can connect to the broker."""
+def _is_shared(config: Mapping[str, str | None]) -> bool:
+    """Whether other machines can connect to the broker, or its users can log in through a service."""
     try:
-        return any(not is_loopback(endpoint.host) for endpoint in listeners(_settings(config)))
+        return any(not is_loopback(it.host) or it.protocol.startswith("SASL") for it in listeners(_settings(config)))
     except SettingsError:
         return False
 

@@ -129,15 +129,16 @@ class Api:
         assert isinstance(call.rights, TopicRights)
         wanted, known = {permission}, call.rights.known
         if len(known) >= _SINGLE_QUESTIONS:
-            wanted |= {each for name in self._log.state.subjects for each in permissions_for(Operation.READ, name)}
+            for name in self._log.state.subjects:
+                wanted.update(*permissions_for(Operation.READ, name))
         wanted -= known.keys()
         granted = await call.caller.granted(wanted)
         known.update({each: each in granted for each in wanted})
 
     async def _write(self, call: Call, decide: Callable[[State], Decision[T]]) -> T:
-        """The audit log comes first, because a write that times out may still take effect."""
-        audit("registry", call.caller.name, f"{call.method} /{'/'.join(call.path)}")
-        return await self._log.write(decide)
+        caller = await call.caller.named_by_brokers()
+        with audit("registry", caller.name, f"{call.method} /{'/'.join(call.path)}"):
+            return await self._log.write(decide)
 
     def _posted(self, call: Call, subject: Subject) -> Schema:
         """The reasons against a schema quote the subject's earlier versions too."""
@@ -282,9 +283,7 @@ class Api:
                 return list(queries.TYPES)
             case ["ids", id, *what] if id.isascii() and id.isdigit():
                 subject = call.query.get("subject", [None])[0]
-                found = await self._ask(
-                    lambda state: call.rights.readable(queries.with_id(state, id=int(id), subject=subject))
-                )
+                found = await self._ask(partial(_with_id, call, int(id), subject))
                 active = [each for each in found if deleted or not each.is_deleted]
                 match what:
                     case []:
@@ -375,6 +374,14 @@ def read_json(body: bytes) -> Json:
         raise RegistryError(400, "the body is nested too deeply") from None
     except ValueError as error:
         raise RegistryError(400, f"the body is not valid JSON: {error}") from None
+
+
+def _with_id(call: Call, id: int, subject: str | None, state: State) -> list[SchemaVersion]:
+    """A forbidden id gets 403: after a 404, readers would skip its records as damaged."""
+    named = Subject.read(subject or "")
+    if call.caller.is_kafka_user and named.name and state.contexts - {DEFAULT_CONTEXT}:
+        call.rights.check(Operation.READ, named)  # or the status would show whether some context has that name
+    return call.rights.readable(queries.with_id(state, id=id, subject=subject))
 
 
 def _in_context(call: Call) -> Call:

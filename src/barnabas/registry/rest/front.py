@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Callable, Container
 from functools import partial
 from pathlib import Path
@@ -17,7 +18,7 @@ from barnabas.runtime.settings.properties import read_properties
 from barnabas.service.access.callers import Authority, Caller
 from barnabas.service.access.gate import Gate
 from barnabas.service.access.permissions import AccessError
-from barnabas.service.access.policy import Access, Hosts, check_origin
+from barnabas.service.access.policy import Access, Hosts, check_origin, is_from_browser
 from barnabas.service.access.users_file import read_users
 
 log = get_logger("barnabas.registry.process")
@@ -29,7 +30,8 @@ def guarded(
     pages: Callable[[Rights, Caller], Handler], settings: RegistrySettings, brokers: Authority | None = None
 ) -> Handler:
     """With `brokers`, Kafka's users log in. Raises NodeFailure if a file is wrong."""
-    users = _read("barnabas.http.users.file", settings.users_file, read_users) if settings.users_file else {}
+    read_logins = partial(read_users, may_be_empty=brokers is not None)
+    users = _read("barnabas.http.users.file", settings.users_file, read_logins) if settings.users_file else {}
     if settings.roles is None and (cut := sorted(name for name, user in users.items() if user.may_be_cut)):
         advice = "the rest of the line is taken as roles; write \\, for a comma in a password"
         log.warning("passwords end at the first comma", file=settings.users_file, users=cut, advice=advice)
@@ -39,9 +41,9 @@ def guarded(
         rules = _read("barnabas.http.permissions.file", settings.permissions_file, read)
         of_users = {user: rights_of(user, rules) for user in users}
     gate, host = Gate("schema registry", users, brokers), host_of(settings.address)
-    # A foreign page has no password for its own name. On other addresses, clients use names that we cannot know.
-    takes_any = not settings.allowed_hosts and (users or brokers or not is_loopback(host))
-    hosts = Hosts(["*"] if takes_any else [host, *settings.allowed_hosts])
+    # A foreign page has no password for its own name. On other addresses, programs use names that we cannot know.
+    hosts = Hosts([host, *(settings.allowed_hosts or ["*" if users or brokers else socket.gethostname()])])
+    checks_programs = bool(settings.allowed_hosts) or is_loopback(host)
 
     def rights_for(caller: Caller) -> Rights:
         if caller.name is None:
@@ -54,7 +56,8 @@ def guarded(
 
     async def handle(request: HttpRequest) -> Answer:
         try:
-            hosts.check(request.header("host") or "localhost")
+            if checks_programs or is_from_browser(request.header):
+                hosts.check(request.header("host") or "localhost")
             check_origin(request.method, request.header("origin"), settings.origins, settings.methods)
             caller = await gate.admit(request.header("authorization") or "", request.peer, Access.BY_RESOURCE)
             return await pages(rights_for(caller), caller)(request)

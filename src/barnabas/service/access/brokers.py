@@ -6,6 +6,7 @@ with the service's address.
 
 from __future__ import annotations
 
+import time
 from collections import OrderedDict
 from collections.abc import AsyncIterator, Collection, Mapping
 from contextlib import asynccontextmanager
@@ -23,6 +24,7 @@ from barnabas.protocol.messages.create_delegation_token import (
     CreateDelegationTokenRequest,
     CreateDelegationTokenResponse,
 )
+from barnabas.protocol.messages.describe_acls import DescribeAclsRequest, DescribeAclsResponse
 from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
 from barnabas.protocol.messages.end_txn import EndTxnRequest, EndTxnResponse
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
@@ -37,6 +39,7 @@ TRUST_SECONDS: Final = 5.0
 """How long an answer of the brokers is used."""
 _ANSWER_SECONDS: Final = 15.0
 _MOST_ANSWERS: Final = 100_000
+_ANY: Final = 1
 _MOST_TOKENS: Final = 1000
 _LONGEST_NAME: Final = 8000
 """Characters that surely fit into a string of the protocol."""
@@ -69,6 +72,8 @@ class Brokers:
 
     async def granted(self, credentials: Credentials, wanted: Collection[Permission] = ()) -> set[Permission]:
         """Raises AccessError: 401 if the login is refused, and 503 if no broker answers."""
+        if credentials.expires <= time.time():
+            raise AccessError(401, "This token has expired.")
         async with self._turns.setdefault(credentials, trio.Lock()):
             now = trio.current_time()
             while self._granted and (len(self._granted) > _MOST_ANSWERS or next(iter(self._granted.values())) <= now):
@@ -92,6 +97,14 @@ class Brokers:
                 self._users.popitem(last=False)
             self._users[token] = name
         return self._users[token]
+
+    async def have_authorizer(self) -> bool:
+        """Asks as the service itself, which need not be allowed to read ACLs. Raises ClientError."""
+        request = DescribeAclsRequest(
+            resource_type_filter=AclResource.CLUSTER, pattern_type_filter=_ANY, operation=_ANY, permission_type=_ANY
+        )
+        async with Cluster(self._bootstrap, **self._client) as cluster:
+            return (await cluster.ask(request, DescribeAclsResponse)).error_code != ErrorCode.SECURITY_DISABLED
 
     async def _ask(self, credentials: Credentials, wanted: Collection[Permission]) -> set[Permission]:
         async with self._logged_in(credentials) as cluster:

@@ -38,7 +38,7 @@ class Caller:
         return self._authority is not None
 
     async def named_by_brokers(self) -> Caller:
-        """For a service in which a name owns something. A token's subject need not be its user."""
+        """For a name that owns something, or goes into the audit log. A token's subject need not be its user."""
         if self.credentials is None or self._authority is None or not self.credentials.is_token:
             return self
         return Caller(replace(self.credentials, name=await self._authority.user_of(self.credentials)), self._authority)

@@ -8,6 +8,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from hashlib import sha256
+from math import inf, isnan
 from typing import Any, Final
 
 from barnabas.client.errors import ConfigurationError
@@ -27,10 +28,7 @@ class Credentials:
     @classmethod
     def of_token(cls, token: str) -> Credentials:
         """The name is the token's subject. It serves only for logs and pages: the brokers decide whose token it is."""
-        try:
-            name = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))["sub"]
-        except (ValueError, LookupError, TypeError, RecursionError):
-            name = None
+        name = _claim(token, "sub")
         return cls(
             name if name and isinstance(name, str) else f"token {sha256(token.encode()).hexdigest()[:16]}",
             token,
@@ -58,6 +56,12 @@ class Credentials:
         return cls(name, password) if scheme == "basic" and name and password else None
 
     @property
+    def expires(self) -> float:
+        """Seconds since 1970. Infinite for a password, and for a token that does not say."""
+        end = _claim(self.secret, "exp") if self.is_token else None
+        return end if isinstance(end, float) and not isnan(end) else inf
+
+    @property
     def header(self) -> str:
         if self.is_token:
             return f"Bearer {self.secret}"
@@ -82,6 +86,13 @@ class Credentials:
         if mechanism in ("GSSAPI", "OAUTHBEARER"):
             raise ConfigurationError(f"users cannot log in with a password under {mechanism}")
         return arguments | {"sasl_mechanism": mechanism, "sasl_username": self.name, "sasl_password": self.secret}
+
+
+def _claim(token: str, name: str) -> object:
+    try:
+        return json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="), parse_int=float)[name]
+    except (ValueError, LookupError, TypeError, RecursionError):
+        return None
 
 
 def check_kafka_login(own: Mapping[str, Any]) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections import OrderedDict
-from collections.abc import Collection, Hashable, Iterable, Mapping
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
 from enum import Enum, auto
 from typing import Final, TypeAlias
 from urllib.parse import urlsplit
@@ -42,6 +42,16 @@ class Hosts:
             raise AccessError(421, text) from None
 
 
+def is_from_browser(header: Callable[[str], str | None]) -> bool:
+    """A page can change its User-Agent, but can neither remove Accept-Language nor add a Sec-Fetch header.
+
+    Node's `fetch` sends Accept-Language too. Unlike any browser, it sends Sec-Fetch-Mode without Sec-Fetch-Site.
+    """
+    if header("origin") or header("sec-fetch-site") or "Gecko" in (header("user-agent") or ""):
+        return True
+    return header("accept-language") is not None and header("sec-fetch-mode") is None
+
+
 def check_origin(method: str, origin: str | None, origins: Collection[str] = (), methods: Collection[str] = ()) -> None:
     """Any page may make a browser send a POST to 127.0.0.1. Browsers name the page, and programs do not."""
     if origin is None or method in READING:
@@ -59,6 +69,12 @@ def takes_kafka_users(method: str, protocol: str, *, has_file: bool) -> bool:
         case "BASIC":
             return not has_file
         case "AUTO":
+            if protocol.strip().upper() == "SSL" and not has_file:
+                raise ValueError(
+                    "with security.protocol=SSL the brokers check no passwords, so AUTO would leave the service with "
+                    "no login: use a listener with SASL_SSL, or set barnabas.http.users.file. To let everybody in, "
+                    "remove the setting that says AUTO"
+                )
             return protocol.strip().upper().startswith("SASL")
     raise ValueError(f"authentication.method: {method!r} is none of NONE, BASIC and AUTO")
 

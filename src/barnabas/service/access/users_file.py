@@ -30,7 +30,7 @@ class User:
         return not roles.isdisjoint(self.roles | _ANY_ROLE)
 
 
-def read_users(path: Path | str) -> dict[str, User]:
+def read_users(path: Path | str, *, may_be_empty: bool = False) -> dict[str, User]:
     """Read a file with lines such as `anna: secret` or `anna: MD5:5ebe...,admin,developer`.
 
     As in Confluent's registry, roles follow the first comma. A comma after a backslash belongs to the password.
@@ -43,7 +43,7 @@ def read_users(path: Path | str) -> dict[str, User]:
     properties, malformed = parse_properties(_ESCAPE.sub(lambda found: found[0].replace("\\,", _KEPT_COMMA), text))
     if malformed:
         raise ValueError(f"line {malformed[0].line}: {malformed[0].reason}")
-    if not properties:
+    if not (properties or may_be_empty):
         raise ValueError("each line must be `user: password`")
     users = {}
     for entry in properties:
@@ -69,10 +69,10 @@ def has_password(users: Mapping[str, User], name: str, password: str) -> bool:
     return user.password.matches(password) and name in users
 
 
-def users_of_setting(path: str, mistakes: list[str]) -> Mapping[str, User]:
+def users_of_setting(path: str, mistakes: list[str], *, may_be_empty: bool = False) -> Mapping[str, User]:
     """The users of `barnabas.http.users.file`, and none if it is not set. Adds to `mistakes`."""
     try:
-        return read_users(path) if path else {}
+        return read_users(path, may_be_empty=may_be_empty) if path else {}
     except (OSError, ValueError) as error:
         mistakes.append(f"barnabas.http.users.file: {path}: {error.strerror if isinstance(error, OSError) else error}")
         return {}

@@ -114,9 +114,9 @@ class Engine:
                     session.statement = piece.text
                     properties = self._properties(session)
                     statement, sql = await _for_text(partial(self._parse, piece, session, properties), piece.text)
-                    audit_statement(session, statement)
                     try:
-                        result = await script.run(Request(self.context, session, link, properties, sql), statement)
+                        with audit_statement(session, statement):
+                            result = await script.run(Request(self.context, session, link, properties, sql), statement)
                     except SqlError as error:
                         error.position = error.position or statement.position
                         raise
@@ -151,8 +151,7 @@ class Engine:
     @asynccontextmanager
     async def inserts(self, session: Session, target: str) -> AsyncIterator[Target]:
         """Write rows to a stream or table during the block."""
-        audit("sql", session.caller.name, "InsertStream", name=target[:1000])
-        with translated():
+        with audit("sql", session.caller.name, "InsertStream", name=target[:1000]), translated():
             await self.context.commands.catch_up()
             async with self.context.users.acting_as(session.user) as link, _producer(link) as producer:
                 request = Request(self.context, session, link, self._properties(session), "")
@@ -175,8 +174,7 @@ class Engine:
 
     async def terminate_cluster(self, session: Session, topics: Sequence[str] = ()) -> Entity:
         """End all persistent queries, and empty the catalog. `topics` are patterns for those of AS SELECT to delete."""
-        audit("sql", session.caller.name, "TerminateCluster")
-        with translated():
+        with audit("sql", session.caller.name, "TerminateCluster"), translated():
             async with self.context.users.acting_as(session.user) as link:
                 request = Request(self.context, session, link, self._plain, "TERMINATE CLUSTER;")
                 return await changes.clear(request, topics) | {"statementText": request.sql}

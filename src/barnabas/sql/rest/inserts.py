@@ -73,15 +73,17 @@ async def _insert(call: Call) -> None:
         count += len(acks)
         await call.reply.write([text])
 
-    async with call.engine.inserts(call.session, opening.target) as target:
-        await call.reply.begin(JSON if in_array else DELIMITED)
-        try:
+    try:
+        async with call.engine.inserts(call.session, opening.target) as target:
+            await call.reply.begin(JSON if in_array else DELIMITED)
             async with while_allowed(call.session.caller):
                 while lines := lines or await reader.read():
                     await acknowledge(await _outcomes(lines, target.insert))
                     lines = []
-        except (SqlError, Refused, AccessError) as error:
-            await acknowledge([failure_of(error)[1]])
+    except (SqlError, Refused, AccessError) as error:
+        if not call.reply.has_begun:
+            raise
+        await acknowledge([failure_of(error)[1]])
     await call.reply.end((b"]" if count else b"[]") if in_array else b"")
 
 

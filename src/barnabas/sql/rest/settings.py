@@ -84,7 +84,7 @@ def read_rest_settings(given: Mapping[str, str], mistakes: list[str]) -> RestSet
             refuses_in_json=True,
         ),
         has_kafka_login,
-        users_of_setting(reader.text(USERS), reader.mistakes),
+        users_of_setting(reader.text(USERS), reader.mistakes, may_be_empty=has_kafka_login),
         realm,
         reader.texts(ORIGINS),
         tuple(each.upper() for each in reader.texts("access.control.allow.methods")),

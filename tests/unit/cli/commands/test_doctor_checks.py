@@ -364,8 +364,10 @@ def test_listeners_without_encryption() -> None:
 def test_permissions_for_everybody() -> None:
     here, elsewhere = (listening(f"A://{host}:9092", "A:SASL_SSL,CONTROLLER:SSL") for host in ("127.0.0.1", "10.0.0.1"))
     guarded = elsewhere | {"authorizer.class.name": "StandardAuthorizer"}
-    assert not [*security.check(seen(broker_configs={"1": here}))]
-    assert not [*security.check(seen(broker_configs={"1": guarded, "2": here}))]
+    [found] = security.check(seen(broker_configs={"1": here}))
+    assert "administrator of Connect" in found.why
+    private = listening("A://127.0.0.1:9092", "A:SSL,CONTROLLER:SSL")
+    assert not [*security.check(seen(broker_configs={"1": guarded, "2": private}))]
     [found] = security.check(seen(broker_configs={"1": guarded, "2": elsewhere}))
     assert str(found) == "warning permissions-for-everybody: broker 2: no authorizer here, though others have one"
 

@@ -83,7 +83,7 @@ async def test_the_login(network: MemoryNetwork, tmp_path: Path) -> None:
         by_address = client(network, "http://anna:se%3Acret@127.0.0.1:8081/")
         assert await by_address.subjects() == []
         assert str(by_address) == "http://127.0.0.1:8081"
-        with pytest.raises(AuthenticationFailed, match="basic_auth_user_info"):
+        with pytest.raises(AuthenticationFailed, match=r"basic\.auth\.user\.info"):
             await client(network).subjects()
 
 

@@ -4,11 +4,14 @@ import pytest
 import trio
 
 from barnabas.connect.api import MASK
-from barnabas.kube.api.objects import DEPLOYMENT, MANAGED, OPERATOR, SECRET, timestamp
+from barnabas.kube.api.objects import DEPLOYMENT, MANAGED, OPERATOR, SECRET, Key, timestamp
+from barnabas.kube.certificates.authority import DAY, end_of
+from barnabas.kube.connect import tls
 from barnabas.kube.connect.connectors import Connectors
 from barnabas.kube.connect.spec import CONNECT, CONNECTOR
 from barnabas.kube.connect.steps import Running, config_of, next_step
 from barnabas.kube.connect.workers import ConnectClusters
+from barnabas.kube.entities.secrets import texts_in
 from barnabas.kube.entities.settings import properties_text
 from barnabas.kube.runtime.kinds import Refused
 from barnabas.runtime.settings.properties import parse_properties
@@ -168,3 +171,35 @@ async def test_a_connector_says_that_its_workers_are_scaled_to_zero(autojump_clo
     async with operating(api, [Connectors]):
         await trio.sleep(1)
     assert verdict(api.get(CONNECTOR.type, HOME, "c")).startswith("NoWorkers")
+
+
+@pytest.mark.parametrize(
+    ("before", "spec", "scheme"),
+    [
+        (None, {}, "http"),
+        (None, {"tls": {}}, "https"),
+        (None, {"tls": {}, "apiTls": False}, "http"),
+        ("http", {"tls": {}}, "http"),
+        ("http", {"tls": {}, "apiTls": True}, "https"),
+    ],
+)
+async def test_only_new_workers_of_a_secure_cluster_get_tls_and_kafkas_users(before, spec, scheme, autojump_clock):
+    api = MemoryApi()
+    async with operating(api, [ConnectClusters]):
+        for each in [{}, spec] if before else [spec]:
+            api.put(resource("KafkaConnect", "c", bootstrapServers="k:9092", **each))
+            await trio.sleep(31)
+    assert api.get(CONNECT.type, HOME, "c")["status"]["url"].startswith(f"{scheme}:")
+    settings = texts_in(api.get(SECRET, HOME, "c-connect-config"))["service.properties"]
+    assert f"listeners={scheme}:" in settings
+    assert ("authentication.method=AUTO" in settings) == (scheme == "https")
+
+
+@pytest.mark.parametrize(
+    ("day", "renewed"), [(300, set()), (340, {tls.SERVER_FILE}), (4000, {tls.SERVER_FILE, tls.CA_FILE})]
+)
+def test_the_certificates_of_the_api_are_renewed(day, renewed):
+    first = tls.files_of(Key(HOME, "c"), {}, DAY)
+    later = tls.files_of(Key(HOME, "c"), first, day * DAY)
+    assert {name for name in first if first[name] != later[name]} == renewed
+    assert end_of(later[tls.SERVER_FILE]) > (day + 30) * DAY

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from contextlib import AbstractContextManager, nullcontext
+
 from barnabas.service.access.audit import audit
 from barnabas.sql.engine.session import Session
 from barnabas.sql.language import statements as tree
 
 
-def audit_statement(session: Session, statement: tree.Statement) -> None:
+def audit_statement(session: Session, statement: tree.Statement) -> AbstractContextManager[None]:
     match statement:
         case tree.InsertInto() | tree.InsertValues():
             name = statement.target
@@ -26,5 +28,5 @@ def audit_statement(session: Session, statement: tree.Statement) -> None:
         ):
             name = statement.name
         case _:
-            return
-    audit("sql", session.caller.name, type(statement).__name__, name=name)
+            return nullcontext()
+    return audit("sql", session.caller.name, type(statement).__name__, name=name)
