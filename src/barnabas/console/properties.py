@@ -90,7 +90,7 @@ def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] 
         reader.texts(HIDDEN),
         reader.number("barnabas.console.session.idle.ms", 1000) / 1000,
         reader.number("barnabas.console.session.max.ms", 1000) / 1000,
-        reader.number("barnabas.console.login.check.ms", 1000) / 1000,
+        min(reader.number("barnabas.console.login.check.ms", 1000) / 1000, 10),
         reader.number("barnabas.console.max.users"),
         reader.number("barnabas.console.max.jobs"),
         reader.number("barnabas.console.max.streams"),

@@ -8,7 +8,7 @@ from contextlib import suppress
 import httpx
 import pytest
 
-from barnabas.console.frame import Area, Page
+from barnabas.console.frame import AS_USER, Area, Page
 from barnabas.service.web import server
 from barnabas.service.web.settings import WebSettings
 from tests.support.console.browser import Browser
@@ -118,7 +118,7 @@ def test_a_client_that_stops_reading_loses_its_connection(monkeypatch):
     ended = []
     monkeypatch.setattr(server, "_STALL_SECONDS", 0.2)
     with (
-        running_console("127.0.0.1:1", areas=[Area("endless", "Endless", [Page("/endless", endless)])]) as url,
+        running_console("127.0.0.1:1", areas=[Area("endless", "Endless", [Page("/endless", endless, AS_USER)])]) as url,
         socket.create_connection(("127.0.0.1", httpx.URL(url).port)) as stalled,
     ):
         stalled.sendall(b"GET /test/endless HTTP/1.1\r\nHost: localhost\r\n\r\n")

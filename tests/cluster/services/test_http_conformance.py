@@ -4,6 +4,7 @@ import json
 import re
 from contextlib import ExitStack, contextmanager
 from itertools import count
+from unittest.mock import MagicMock
 
 import httpx
 import pytest
@@ -12,7 +13,12 @@ from barnabas import testing
 from barnabas.client.authentication.token_endpoint import ALLOWED
 from barnabas.client.blocking import Admin
 from barnabas.client.errors import AuthenticationFailed
+from barnabas.connect.rest.requirements import REQUIREMENTS
+from barnabas.console.areas import all_areas
+from barnabas.console.frame.app import make_app
 from barnabas.protocol.acls import Acl, AclFilter
+from barnabas.registry.rest import routes as registry
+from barnabas.sql.rest import app as sql
 from tests.support.console.browser import Browser
 from tests.support.deploy.services import COMMANDS, service, url_of
 from tests.support.releases.public import routes
@@ -166,6 +172,20 @@ def test_a_token_logs_in(http, site, role):
 def test_the_brokers_say_whose_token_it_is(http, site, role, path):
     headers = {"authorization": f"Bearer {site.issuer.token(site.boss[0], login='alice')}"}
     assert "alice lacks" in http.post(site.urls[role] + path, json={}, headers=headers).text
+
+
+@each_service
+def test_every_route_declares_a_permission(role):
+    """The registry finds its routes in its table of permissions."""
+    console = [each for each in make_app(MagicMock(), all_areas()).routes if getattr(each, "requires", None)]
+    declared = {
+        "registry": [*registry.ROUTES, *registry.APICURIO],
+        "connect": REQUIREMENTS,
+        "sql": [f"{sql._ROUTES[path][0]} {path}" for path in sql.REQUIREMENTS],
+        "console": [f"{method} {each.path}" for each in console for method in each.methods - {"HEAD"}],
+    }
+    served = {line for line in routes() if line.startswith(f"{role}: ")}
+    assert served == {f"{role}: {re.sub('{.*?}', '{}', each)}" for each in declared[role]}
 
 
 @each_service

@@ -5,7 +5,7 @@ from __future__ import annotations
 import trio
 from starlette.responses import PlainTextResponse
 
-from barnabas.console.frame import Action, Area, Field, Page, Plan, Problem
+from barnabas.console.frame import AS_USER, Action, Area, Field, Page, Plan, Problem
 
 
 def sample_area(done: list[str]) -> Area:
@@ -18,7 +18,7 @@ def sample_area(done: list[str]) -> Area:
         return visit.redirect(visit.url("sample", "echo", visit.query.raw("name")))
 
     async def first(visit):
-        return visit.render("frame/jobs.html")
+        return visit.render("frame/jobs.html", jobs=[])
 
     async def bug(visit):
         raise KeyError("a secret")
@@ -61,14 +61,14 @@ def sample_area(done: list[str]) -> Area:
         return Plan("Wait", ["doctor"], job=work)
 
     pages = [
-        Page("/", first),
-        Page("/sample/link", link),
-        Page("/sample/echo/{name:name}", echo),
-        Page("/sample/bug", bug),
-        Page("/sample/records/{topic:name}", records),
-        Page("/sample/topics", topics),
-        Page("/sample/stream", stream),
+        Page("/", first, AS_USER),
+        Page("/sample/link", link, AS_USER),
+        Page("/sample/echo/{name:name}", echo, AS_USER),
+        Page("/sample/bug", bug, AS_USER),
+        Page("/sample/records/{topic:name}", records, AS_USER),
+        Page("/sample/topics", topics, AS_USER),
+        Page("/sample/stream", stream, AS_USER),
     ]
     fields = [Field("name", "Name", required=True), Field("count", "Count", "number", help="At least `1`.")]
-    actions = [Action("remove", "Remove", plan, fields), Action("wait", "Wait", plan_wait)]
+    actions = [Action("remove", "Remove", AS_USER, plan, fields), Action("wait", "Wait", AS_USER, plan_wait)]
     return Area("overview", "Sample", pages, actions)

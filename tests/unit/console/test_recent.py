@@ -11,11 +11,13 @@ from barnabas.client.errors import TimedOut
 from barnabas.console.frame.recent import NoAnswerYet, Recent
 
 
-def with_recent(check):
+def with_recent(check, trust=float("inf")):
     async def main():
         async with trio.open_nursery() as nursery:
             cluster = SimpleNamespace(timeout=30)
-            link = SimpleNamespace(admin=None, cluster=cluster, after_change=[], start_soon=nursery.start_soon)
+            link = SimpleNamespace(
+                admin=None, trust=trust, cluster=cluster, after_change=[], start_soon=nursery.start_soon
+            )
             await check(Recent(link), link)
 
     trio.run(main, clock=trio.testing.MockClock(autojump_threshold=0))
@@ -67,3 +69,18 @@ def test_a_failure_is_an_answer():
         assert (await recent.get("key", fail, 3)).text == "no broker answers"
 
     with_recent(check)
+
+
+def test_a_kafka_user_gets_no_answer_to_an_old_question():
+    async def check(recent, link):
+        slow, too_slow = counting(6), counting(20)
+        await recent.get("slow", slow, 3)
+        await trio.sleep(10)
+        assert isinstance(await recent.get("slow", slow, 3), NoAnswerYet)
+        await trio.sleep(2)
+        assert await recent.get("slow", slow, 3) == 2
+        await recent.get("too slow", too_slow, 3)
+        await trio.sleep(16)
+        assert "too slow" in (await recent.get("too slow", too_slow, 3)).text
+
+    with_recent(check, trust=14)

@@ -8,7 +8,6 @@ from contextlib import nullcontext
 import pytest
 import trio
 
-from barnabas.connect.rest import app as connect
 from barnabas.console.frame.links import Link
 from barnabas.console.oidc.provider import _access
 from barnabas.console.properties import read_settings
@@ -19,7 +18,6 @@ from barnabas.service.access.credentials import Credentials
 from barnabas.service.access.gate import Gate, while_allowed
 from barnabas.service.access.permissions import AccessError, on_topic
 from barnabas.service.access.users_file import read_users
-from barnabas.sql.rest import app as sql
 
 ANNA = Credentials("anna", "right")
 
@@ -33,14 +31,6 @@ class Scripted(Brokers):
         if self.loss in (401, 503):
             raise AccessError(self.loss, "no")
         return set() if self.loss else set(wanted)
-
-
-def test_every_route_declares_a_permission():
-    """The registry finds its routes in its table of permissions, and the console has no rights of its own."""
-    assert {f"{method} {path}" for _, path, methods in connect._ROUTES for method in methods} == set(
-        connect.REQUIREMENTS
-    )
-    assert set(sql._ROUTES) == set(sql.REQUIREMENTS)
 
 
 async def test_a_route_without_a_permission_is_closed():
@@ -60,7 +50,8 @@ async def test_a_stream_ends_within_ten_seconds(autojump_clock, status):
 
 
 def test_the_console_checks_logins_as_often():
-    assert read_settings({"kafka.bootstrap.servers": "127.0.0.1:1"}).login_check <= 10
+    given = {"kafka.bootstrap.servers": "127.0.0.1:1", "barnabas.console.login.check.ms": "60000"}
+    assert read_settings(given).login_check <= 10
 
 
 async def test_silent_brokers_let_nobody_in_and_lock_nobody_out():

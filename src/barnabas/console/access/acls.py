@@ -9,7 +9,7 @@ from typing import Final
 from starlette.responses import Response
 
 from barnabas.console.access.asking import part, until_shown
-from barnabas.console.frame import Action, Field, Form, Listing, Plan, Problem, Visit, listing
+from barnabas.console.frame import AS_USER, Action, Field, Form, Listing, Plan, Problem, Visit, listing
 from barnabas.operations.access.acls import OF_CONSUMER, OF_PRODUCER, OPERATIONS, principal_of, without_effect
 from barnabas.operations.wording import counted
 from barnabas.protocol.acls import (
@@ -193,6 +193,7 @@ _USER: Final = Field("user", "User", required=True, help="`alice`, or `User:alic
 ADD: Final = Action(
     "acl-add",
     "Add ACLs",
+    AS_USER,
     _plan_add,
     [
         _USER,
@@ -207,6 +208,7 @@ ADD: Final = Action(
 GRANT: Final = Action(
     "acl-grant",
     "Allow an application",
+    AS_USER,
     _plan_grant,
     [
         _USER,
@@ -222,4 +224,4 @@ GRANT: Final = Action(
     ],
     "This adds all the ACLs that a producer or a consumer needs.",
 )
-REMOVE: Final = Action("acl-remove", "Remove ACL", _plan_remove)
+REMOVE: Final = Action("acl-remove", "Remove ACL", AS_USER, _plan_remove)

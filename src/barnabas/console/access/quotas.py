@@ -10,7 +10,7 @@ from starlette.responses import Response
 
 from barnabas.client.admin import QuotaEntity
 from barnabas.console.access.asking import part, until_shown
-from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit, listing
+from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit, listing
 from barnabas.operations.access.quotas import OF_ADDRESSES, OF_BYTES, QUOTAS, alter_quotas, parse_quota
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.wording import bytes_text
@@ -141,6 +141,7 @@ async def _plan_remove(visit: Visit, form: Form) -> Plan:
 SET: Final = Action(
     "quota-set",
     "Set quotas",
+    AS_USER,
     _plan_set,
     [
         *(
@@ -155,4 +156,4 @@ SET: Final = Action(
     ],
     "Each broker enforces a quota by itself. A quota that you leave empty stays as it is.",
 )
-REMOVE: Final = Action("quota-remove", "Remove quota", _plan_remove)
+REMOVE: Final = Action("quota-remove", "Remove quota", AS_USER, _plan_remove)

@@ -12,7 +12,7 @@ from barnabas.client.admin import QuotaEntity
 from barnabas.console.access.acls import acl_rows
 from barnabas.console.access.asking import part, until_shown
 from barnabas.console.access.quotas import quota_rows
-from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit, listing
+from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit, listing
 from barnabas.metadata.authorizer import Authorizer
 from barnabas.operations.access.acls import authorizer_of
 from barnabas.operations.access.users import is_super_user, mechanisms_of, remove_passwords
@@ -136,6 +136,7 @@ async def _plan_remove(visit: Visit, form: Form) -> Plan:
 SET: Final = Action(
     "user-set",
     "Set password",
+    AS_USER,
     _plan_set,
     [
         Field("user", "User", required=True),
@@ -146,4 +147,4 @@ SET: Final = Action(
     ],
     "A new name makes a new user. The cluster keeps only what it needs to check the password.",
 )
-REMOVE: Final = Action("user-remove", "Remove passwords", _plan_remove, [Field("user", kind="hidden")])
+REMOVE: Final = Action("user-remove", "Remove passwords", AS_USER, _plan_remove, [Field("user", kind="hidden")])

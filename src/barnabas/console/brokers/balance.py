@@ -11,7 +11,7 @@ from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
 from barnabas.console.brokers import plans
-from barnabas.console.frame import Action, Field, Form, Job, Plan, Problem, Visit
+from barnabas.console.frame import AS_USER, Action, Field, Form, Job, Plan, Problem, Visit
 from barnabas.console.frame.refusals import check_accepted
 from barnabas.metadata.placement.balancing import Move
 from barnabas.operations.balance.load import ClusterLoad
@@ -165,8 +165,10 @@ def _is_needless(error: BrokerError | None) -> bool:
 _TOPICS: Final = Field(
     "topics", "Topics", placeholder="orders payments", help="If empty, partitions of any topic may move."
 )
-BALANCE: Final = Action("balance", "Balance the cluster", _plan_balance, fields=[_TOPICS, plans.THROTTLE, _WATCH])
-FILL: Final = Action(
-    "broker-fill", "Give a broker its share", _plan_fill, fields=[plans.BROKER, plans.THROTTLE, _WATCH]
+BALANCE: Final = Action(
+    "balance", "Balance the cluster", AS_USER, _plan_balance, fields=[_TOPICS, plans.THROTTLE, _WATCH]
 )
-ELECT: Final = Action("elect-leaders", "Elect the preferred leaders", _plan_elect, fields=[])
+FILL: Final = Action(
+    "broker-fill", "Give a broker its share", AS_USER, _plan_fill, fields=[plans.BROKER, plans.THROTTLE, _WATCH]
+)
+ELECT: Final = Action("elect-leaders", "Elect the preferred leaders", AS_USER, _plan_elect, fields=[])

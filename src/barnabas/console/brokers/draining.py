@@ -7,7 +7,7 @@ from typing import Final
 from barnabas.client.admin import Admin
 from barnabas.console.brokers import plans
 from barnabas.console.configs.table import Owner
-from barnabas.console.frame import Action, Form, Job, Plan, Problem, Visit
+from barnabas.console.frame import AS_USER, Action, Form, Job, Plan, Problem, Visit
 from barnabas.console.frame.refusals import check_accepted
 from barnabas.console.sweep.shared import sweep_of
 from barnabas.operations.balance.load import look
@@ -150,7 +150,7 @@ async def _plan_forget(visit: Visit, form: Form) -> Plan:
     )
 
 
-CORDON: Final = Action("broker-cordon", "Cordon broker", _plan_cordon, fields=[plans.BROKER])
-DRAIN: Final = Action("broker-drain", "Drain broker", _plan_drain, fields=[plans.BROKER, plans.THROTTLE])
-UNDO: Final = Action("broker-undo", "Undo cordon or drain", _plan_undo, fields=[plans.BROKER])
-FORGET: Final = Action("broker-forget", "Unregister broker", _plan_forget, fields=[plans.BROKER])
+CORDON: Final = Action("broker-cordon", "Cordon broker", AS_USER, _plan_cordon, fields=[plans.BROKER])
+DRAIN: Final = Action("broker-drain", "Drain broker", AS_USER, _plan_drain, fields=[plans.BROKER, plans.THROTTLE])
+UNDO: Final = Action("broker-undo", "Undo cordon or drain", AS_USER, _plan_undo, fields=[plans.BROKER])
+FORGET: Final = Action("broker-forget", "Unregister broker", AS_USER, _plan_forget, fields=[plans.BROKER])

@@ -10,7 +10,7 @@ from starlette.responses import Response
 
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
-from barnabas.console.frame import Action, Form, Job, Plan, Problem, Visit, listing
+from barnabas.console.frame import AS_USER, Action, Form, Job, Plan, Problem, Visit, listing
 from barnabas.console.frame.recent import recently
 from barnabas.console.frame.refusals import check_accepted
 from barnabas.console.sweep.rows import Picture
@@ -122,5 +122,5 @@ async def _plan_finish(visit: Visit, form: Form) -> Plan:
     )
 
 
-CANCEL: Final = Action("moves-cancel", "Cancel moves", _plan_cancel, fields=[])
-FINISH: Final = Action("moves-finish", "Remove the throttles", _plan_finish, fields=[])
+CANCEL: Final = Action("moves-cancel", "Cancel moves", AS_USER, _plan_cancel, fields=[])
+FINISH: Final = Action("moves-finish", "Remove the throttles", AS_USER, _plan_finish, fields=[])

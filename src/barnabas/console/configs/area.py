@@ -10,7 +10,7 @@ import trio
 from barnabas.client.admin import ConfigValue
 from barnabas.console.configs.table import KINDS, Owner, looks_secret
 from barnabas.console.configs.values import for_kafka, for_people
-from barnabas.console.frame import Action, Area, Field, Form, Plan, Problem, Visit
+from barnabas.console.frame import AS_USER, Action, Area, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
 from barnabas.operations.broker_settings import check_broker_settings
 from barnabas.operations.events import Event, Notice
@@ -115,6 +115,8 @@ def _has_arrived(now: ConfigValue | None, owner: Owner, value: str | None) -> bo
     return value is not None and (now.sensitive or now.value == value.strip())
 
 
-CHANGE: Final = Action("setting-change", "Change setting", _plan_change, fields=_change_fields)
-RESET: Final = Action("setting-reset", "Reset setting", _plan_reset, fields=[*_OWNER, Field("setting", kind="hidden")])
+CHANGE: Final = Action("setting-change", "Change setting", AS_USER, _plan_change, fields=_change_fields)
+RESET: Final = Action(
+    "setting-reset", "Reset setting", AS_USER, _plan_reset, fields=[*_OWNER, Field("setting", kind="hidden")]
+)
 AREA: Final = Area("settings", "Settings", pages=[], actions=[CHANGE, RESET], listed=False)

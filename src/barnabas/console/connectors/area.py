@@ -8,7 +8,7 @@ from typing import Any, Final
 from barnabas.connect.client import ConnectClient
 from barnabas.console.connectors import editing, pages
 from barnabas.console.connectors.worker import worker_of
-from barnabas.console.frame import Action, Area, Field, Form, Page, Plan, Visit
+from barnabas.console.frame import AS_USER, Action, Area, Field, Form, Page, Plan, Visit
 from barnabas.console.frame.plans import about
 
 
@@ -40,16 +40,16 @@ def _action(
             confirm=name if destroys else None,
         )
 
-    return Action(f"connector-{words[0]}", title, plan, [Field("connector", kind="hidden")])
+    return Action(f"connector-{words[0]}", title, AS_USER, plan, [Field("connector", kind="hidden")])
 
 
 AREA: Final = Area(
     "connectors",
     "Connectors",
     [
-        Page("/connectors", pages.connector_list),
-        Page("/connector-classes", pages.class_list),
-        Page("/connectors/{name:name}", pages.connector_page),
+        Page("/connectors", pages.connector_list, AS_USER),
+        Page("/connector-classes", pages.class_list, AS_USER),
+        Page("/connectors/{name:name}", pages.connector_page, AS_USER),
     ],
     [
         editing.CREATE,

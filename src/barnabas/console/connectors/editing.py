@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple
 
 from barnabas.connect.client import ConnectClient
 from barnabas.console.connectors.worker import definitions_of, masker_of, worker_of
-from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit
+from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
 from barnabas.service.masking import MASK, Masker
 
@@ -137,5 +137,5 @@ async def _plan(visit: Visit, form: Form) -> Plan:
 
 _NAME: Final = Field("name", "Name", required=True)
 _INTRO: Final = "An empty input keeps its default. The command reads the same settings from a file."
-CREATE: Final = Action("connector-create", "New connector", _plan, _fields, _INTRO)
-EDIT: Final = Action("connector-edit", "Edit connector", _plan, _fields, _INTRO)
+CREATE: Final = Action("connector-create", "New connector", AS_USER, _plan, _fields, _INTRO)
+EDIT: Final = Action("connector-edit", "Edit connector", AS_USER, _plan, _fields, _INTRO)

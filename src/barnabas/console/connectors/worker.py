@@ -9,7 +9,6 @@ from barnabas.client.errors import AuthenticationFailed
 from barnabas.connect.client import ConnectClient, WorkerError
 from barnabas.console.frame import Problem, Visit
 from barnabas.protocol.acls import AclOperation
-from barnabas.service.access.brokers import granted_to
 from barnabas.service.access.permissions import on_cluster
 from barnabas.service.masking import Masker, may_have_secret
 
@@ -27,11 +26,7 @@ async def worker_of(visit: Visit, needed: AclOperation = AclOperation.ALTER) -> 
         await ConnectClient(client.url, **arguments).ask("GET", "connectors")
     except AuthenticationFailed:
         client, wanted = ConnectClient(client.url, **credentials.for_api(), **arguments), on_cluster(needed)
-        if (
-            visit.cluster.users
-            or await granted_to(visit.admin.cluster, [wanted])
-            or "applies_acls" in await client.ask("GET")
-        ):
+        if not await visit.link.lacks([wanted]) or "applies_acls" in await client.ask("GET"):
             return client
         advice = "The worker does not apply your ACLs. It would with `authentication.method=BASIC` and no users file."
         raise Problem(f"You lack the permission {wanted}.", 403, advice) from None

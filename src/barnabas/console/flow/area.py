@@ -8,7 +8,7 @@ from typing import Final
 from starlette.responses import Response
 
 from barnabas.console.flow.layout import lay_out
-from barnabas.console.frame import Area, Page, Visit, list_view
+from barnabas.console.frame import AS_USER, Area, Page, Visit, list_view
 from barnabas.console.sweep.rows import Picture, Reading
 from barnabas.console.sweep.shared import picture_of
 
@@ -36,4 +36,4 @@ def _in_focus(picture: Picture, focus: tuple[str, str] | None) -> Sequence[Readi
     return () if row is None else row.readings
 
 
-AREA: Final = Area("flow", "Flow", pages=[Page("/flow", flow)])
+AREA: Final = Area("flow", "Flow", pages=[Page("/flow", flow, AS_USER)])

@@ -1,6 +1,6 @@
 """What all pages share: visits, logins, rendering, lists, actions and jobs. Areas import it, and it imports no area."""
 
-from barnabas.console.frame.area import Action, Area, Page
+from barnabas.console.frame.area import AS_USER, Action, Area, Page
 from barnabas.console.frame.forms import Field, Form
 from barnabas.console.frame.jobs import Job
 from barnabas.console.frame.links import Link
@@ -10,6 +10,7 @@ from barnabas.console.frame.problems import Problem, explain
 from barnabas.console.frame.visit import Visit
 
 __all__ = [
+    "AS_USER",
     "Action",
     "Area",
     "Field",

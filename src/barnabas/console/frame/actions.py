@@ -14,6 +14,7 @@ from barnabas.console.frame.names import visible
 from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.problems import EXPECTED, Problem, explain
 from barnabas.console.frame.state import Message
+from barnabas.console.frame.trust import Age
 from barnabas.console.frame.visit import Visit
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.audit import audit
@@ -34,6 +35,7 @@ async def act(action: Action, visit: Visit) -> Response:
     has_inputs = any(field.kind != "hidden" for field in fields)
     if has_inputs and (not is_posted or "_edit" in visit.form):
         return _form_page(action, visit, fields, form, None)
+    age = Age()
     try:
         for field in fields:
             if field.required and field.kind != "hidden" and not form.raw(field.name):
@@ -45,7 +47,7 @@ async def act(action: Action, visit: Visit) -> Response:
         return _form_page(action, visit, fields, form, explain(error))
     characters = sum(len(name) + len(value) for name, value in form.items)
     visit.console.make_room(visit.link, characters)
-    key = visit.kept_session().keep_plan(action.name, plan, visit.link, characters)
+    key = visit.kept_session().keep_plan(action.name, plan, visit.link, age, characters)
     secret = {field.name for field in fields if field.kind == "password"}
     typed = [item for item in visit.form.items if item[0] not in secret and not item[0].startswith("_")]
     return _preview_page(action, visit, plan, key, typed=typed)
@@ -122,9 +124,13 @@ async def _carry_out(action: Action, visit: Visit) -> Response:
     plan = preview.plan
     if plan.confirm is not None and visit.form.text("_confirm") != visible(plan.confirm):
         problem = Problem(f"Type {visible(plan.confirm)} to confirm.", field="_confirm")
+        if preview.age.seconds >= visit.link.trust:
+            plan = Plan("As in the preview", run=plan.run, job=plan.job, confirm=plan.confirm)
         return _preview_page(action, visit, plan, key, problem=problem)
     del session.previews[key]
     command = visit.command(*plan.command, stdin=plan.stdin)
+    if plan.stdin is not None and preview.age.seconds >= visit.link.trust:
+        command = ""  # it may have a copy of a record
     then = plan.then or _back(visit)
     user = await _user_of(visit)
     log.info("action", action=action.name, summary=plan.summary, user=user, cluster=visit.cluster.name)
@@ -135,7 +141,7 @@ async def _carry_out(action: Action, visit: Visit) -> Response:
             with audited:
                 return await work(job)
 
-        job = visit.start_job(plan.summary, run, command=command, then=then, plan=plan)
+        job = visit.start_job(plan.summary, run, plan.shown_with, command=command, then=then, plan=plan)
         return visit.redirect(job.url)
     if plan.run is not None:
         try:

@@ -25,6 +25,7 @@ from barnabas.console.frame.state import Console
 from barnabas.console.frame.visit import Visit
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.gate import FILE_USERS
+from barnabas.service.access.policy import Access, Requirement
 from barnabas.service.web.forms import read_form
 
 log = get_logger("barnabas.console")
@@ -36,11 +37,17 @@ _FORGED: Final = ("This form is too old, or comes from another site.", 403, "Loa
 _LOGIN_BYTES: Final = 64 * 1024
 
 
+class _Route(Route):
+    def __init__(self, path: str, answer: Show, requires: Requirement, methods: Sequence[str] = ("GET",)) -> None:
+        super().__init__(path, answer, methods=methods)
+        self.requires: Final = requires
+
+
 def make_app(console: Console, areas: Sequence[Area]) -> Starlette:
     """The routes of the frame and of these areas."""
 
-    def route(path: str, show: Show, methods: Sequence[str], area: str = "", *, is_public: bool = False) -> Route:
-        return Route(f"/{{cluster:name}}{path}", partial(_answer, console, show, area, is_public), methods=methods)
+    def route(path: str, show: Show, methods: Sequence[str], requires: Requirement, area: str = "") -> Route:
+        return _Route(f"/{{cluster:name}}{path}", partial(_answer, console, show, area, requires), requires, methods)
 
     async def first_cluster(request: Request) -> Response:
         name = request.path_params.get("cluster", console.settings.clusters[0].name)
@@ -60,19 +67,19 @@ def make_app(console: Console, areas: Sequence[Area]) -> Starlette:
         return FileResponse(path, media_type=_TYPES[path.suffix], headers=headers, stat_result=stat)
 
     routes = [
-        Route("/", first_cluster),
-        Route("/static/{file}", static),
-        Route("/{cluster:name}", first_cluster),
-        route("/login", login_page, _BOTH, is_public=True),
-        route("/login/oidc", oidc_login, ["GET"], is_public=True),
-        route("/login/callback", oidc_callback, ["GET"], is_public=True),
-        route("/logout", logout, ["POST"], is_public=True),
+        _Route("/", first_cluster, Access.PUBLIC),
+        _Route("/static/{file}", static, Access.PUBLIC),
+        _Route("/{cluster:name}", first_cluster, Access.PUBLIC),
+        route("/login", login_page, _BOTH, Access.PUBLIC),
+        route("/login/oidc", oidc_login, ["GET"], Access.PUBLIC),
+        route("/login/callback", oidc_callback, ["GET"], Access.PUBLIC),
+        route("/logout", logout, ["POST"], Access.PUBLIC),
     ]
     for area in (JOBS, *areas):
         marked = area.under or area.name
-        routes += [route(page.path, page.show, _BOTH if page.post else ["GET"], marked) for page in area.pages]
-        routes += [route(f"/do/{action.name}", partial(act, action), _BOTH, marked) for action in area.actions]
-    routes.append(route("/{rest:path}", _no_such_page, _BOTH))
+        routes += [route(it.path, it.show, _BOTH if it.post else ["GET"], it.requires, marked) for it in area.pages]
+        routes += [route(f"/do/{it.name}", partial(act, it), _BOTH, it.requires, marked) for it in area.actions]
+    routes.append(route("/{rest:path}", _no_such_page, _BOTH, Access.LOGIN))
     return Starlette(routes=routes)
 
 
@@ -80,14 +87,16 @@ async def _no_such_page(visit: Visit, rest: str) -> Response:
     raise Problem("There is no such page.", 404, "Check the address, or choose a page from the navigation.")
 
 
-async def _answer(console: Console, show: Show, area: str, is_public: bool, request: Request) -> Response:
+async def _answer(console: Console, show: Show, area: str, requires: Requirement, request: Request) -> Response:
     parts = dict(request.path_params)
     cluster = console.clusters.get(parts.pop("cluster"))
     visit = Visit(console, request, cluster or console.settings.clusters[0], area)
     try:
         if cluster is None:
             raise Problem("This console has no cluster of that name.", 404, "Check the address.")
-        if is_public or await enter(visit):
+        if requires is Access.PUBLIC or await enter(visit):
+            if not isinstance(requires, Access):
+                await visit.link.require(requires)
             if request.method == "POST":
                 visit.form = await _posted(visit)
             response = await show(visit, **parts)

@@ -4,12 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
+from typing import Final
 
 from starlette.responses import Response
 
 from barnabas.console.frame.forms import Field, Form
 from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.visit import Visit
+from barnabas.service.access.policy import Access, Requirement
+
+AS_USER: Final = Access.BY_RESOURCE
+"""The route asks the brokers or a service with the user's own login, and they decide."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,6 +23,7 @@ class Page:
 
     path: str
     show: Callable[..., Awaitable[Response]]
+    requires: Requirement
     post: bool = False
     """Whether it also takes forms. It must change nothing in the cluster: only an `Action` may."""
 
@@ -28,6 +34,7 @@ class Action:
 
     name: str
     title: str
+    requires: Requirement
     plan: Callable[[Visit, Form], Awaitable[Plan]]
     fields: Sequence[Field] | Callable[[Visit, Form], Awaitable[Sequence[Field]]] = ()
     intro: str = ""

@@ -15,6 +15,7 @@ from barnabas.console.frame.problems import Problem, explain, is_expected
 from barnabas.operations.events import Event, LeftMoving, Notice, Progress
 from barnabas.operations.wording import bytes_text
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.permissions import Permission
 
 log = get_logger("barnabas.console")
 
@@ -24,6 +25,8 @@ class Job:
     """The work reports to it, and the pages read it."""
 
     title: str
+    shown_with: Permission
+    """Without it, the user no longer sees the job."""
     command: str = ""
     then: str = ""
     """Where the user goes afterwards."""

@@ -7,7 +7,8 @@ another may see.
 from __future__ import annotations
 
 import time
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Collection, Iterator
+from math import inf
 from typing import Any, Final, TypeVar, cast
 
 import trio
@@ -18,13 +19,14 @@ from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.console.frame.jobs import Job
 from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.problems import Problem
+from barnabas.console.frame.trust import TRUST_SECONDS
 from barnabas.console.oidc.grant import Grant
 from barnabas.console.settings import ClusterSettings, ConsoleSettings
 from barnabas.runtime.logging import get_logger
-from barnabas.service.access.brokers import Brokers
+from barnabas.service.access.brokers import Brokers, granted_to
 from barnabas.service.access.credentials import Credentials
 from barnabas.service.access.gate import Gate
-from barnabas.service.access.permissions import AccessError
+from barnabas.service.access.permissions import AccessError, Permission
 
 log = get_logger("barnabas.console")
 
@@ -55,6 +57,8 @@ class Link:
         self.cluster: Final = cluster
         self.login: Final = login
         self.grant: Final = login if isinstance(login, Grant) else None
+        self.trust: Final = inf if login is None or cluster.users else TRUST_SECONDS
+        """The greatest `Age` of anything that is shown without asking again."""
         self.bootstrap: Final = cluster.bootstrap
         self.client: Final = client_arguments(cluster, self.credentials)
         """The keyword arguments for a producer or consumer of this user."""
@@ -95,6 +99,14 @@ class Link:
     def touch(self) -> None:
         """A browser uses the link."""
         self._used = trio.current_time()
+
+    async def lacks(self, wanted: Collection[Permission]) -> set[Permission]:
+        """Asks the brokers about a Kafka user. Raises ClientError."""
+        return set() if self.trust == inf else set(wanted) - await granted_to(self.admin.cluster, wanted)
+
+    async def require(self, wanted: Permission) -> None:
+        if await self.lacks([wanted]):
+            raise Problem(f"You lack the permission {wanted}.", 403)
 
     def shared(self, make: Callable[[Link], T]) -> T:
         """The one `make(link)` of this link, made on first use."""

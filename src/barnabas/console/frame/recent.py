@@ -15,6 +15,7 @@ from barnabas.client.admin import Admin
 from barnabas.console.frame.links import Link
 from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.problems import Problem, explain, is_expected
+from barnabas.console.frame.trust import TOO_SLOW, Age
 from barnabas.console.frame.visit import Visit
 from barnabas.runtime.logging import get_logger
 
@@ -28,6 +29,7 @@ _PATIENCE: Final = 1 / 6
 _UNCLAIMED_SECONDS: Final = 60.0
 """How long a slow answer is kept for the page that gave up on it, and will ask again."""
 _MOST_ANSWERS: Final = 64
+_LATE: Final = Problem(f"The cluster has answered, but {TOO_SLOW}.", 503)
 
 
 class NoAnswerYet(Problem):
@@ -45,6 +47,10 @@ class _Answer:
         self.has_come: Final = trio.Event()
         self.value: Any = None
         self.until = inf
+        self.age: Final = Age()
+
+    def is_stale(self, trust: float) -> bool:
+        return self.has_come.is_set() and not isinstance(self.value, Problem) and self.age.seconds >= trust
 
 
 class Recent:
@@ -59,7 +65,11 @@ class Recent:
     async def get(self, key: Hashable, ask: Callable[[Admin], Awaitable[T]], seconds: float) -> T | Problem:
         """The answer to `ask`, which `key` names, or why there is none."""
         now = trio.current_time()
-        self._answers = {name: each for name, each in self._answers.items() if each.until > now}
+        self._answers = {
+            name: each
+            for name, each in self._answers.items()
+            if each.until > now and not each.is_stale(self._link.trust)
+        }
         if (answer := self._answers.get(key)) is None:
             if self._open >= _MOST_ANSWERS:
                 return NoAnswerYet()
@@ -78,7 +88,8 @@ class Recent:
 
     async def _ask(self, answer: _Answer, ask: Callable[[Admin], Awaitable[object]], seconds: float) -> None:
         try:
-            answer.value = await ask(self._link.admin)
+            value = await ask(self._link.admin)
+            answer.value = value if answer.age.seconds < self._link.trust else _LATE
         except Exception as error:  # to raise it would close the link, and end the jobs of all who share it
             if not is_expected(error):
                 log.exception("a question to the cluster failed")

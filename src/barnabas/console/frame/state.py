@@ -12,6 +12,7 @@ import trio
 from barnabas.console.frame.links import Link, Links, gate_of
 from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.rendering import Renderer
+from barnabas.console.frame.trust import Age
 from barnabas.console.settings import ConsoleSettings
 from barnabas.service.web.sessions import Sessions, new_token
 
@@ -33,6 +34,7 @@ class Message:
 
     text: str
     command: str = ""
+    age: Age = field(default_factory=Age)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +44,7 @@ class Preview:
     action: str
     plan: Plan
     link: Link
-    ends: float
+    age: Age
     characters: int
 
 
@@ -55,10 +57,10 @@ class Session:
     previews: OrderedDict[str, Preview] = field(default_factory=OrderedDict)
     message: Message | None = None
 
-    def keep_plan(self, action: str, plan: Plan, link: Link, characters: int) -> str:
+    def keep_plan(self, action: str, plan: Plan, link: Link, age: Age, characters: int) -> str:
         """Returns the key in `previews`."""
         key = new_token()
-        self.previews[key] = Preview(action, plan, link, trio.current_time() + _PLAN_SECONDS, characters)
+        self.previews[key] = Preview(action, plan, link, age, characters)
         if len(self.previews) > _MOST_PLANS:
             self.previews.popitem(last=False)
         return key
@@ -66,7 +68,7 @@ class Session:
     def forget_old_plans(self) -> None:
         """The cluster has moved on since they were made, and they may hold a password or a large record."""
         for key, preview in list(self.previews.items()):
-            if preview.ends < trio.current_time() or preview.link.is_closed:
+            if preview.age.seconds > _PLAN_SECONDS or preview.link.is_closed:
                 del self.previews[key]
 
 
@@ -105,7 +107,7 @@ class Console:
     def make_room(self, link: Link, characters: int) -> None:
         """Forget the oldest previews of a link, so that one more fits, whose form has this size."""
         kept = [(each, key, own) for own in self.sessions for key, each in own.previews.items() if each.link is link]
-        for count, (preview, key, session) in enumerate(sorted(kept, key=lambda each: -each[0].ends), 2):
+        for count, (preview, key, session) in enumerate(sorted(kept, key=lambda each: each[0].age.seconds), 2):
             characters += preview.characters
             if count > _MOST_PLANS_OF_LINK or characters > _MOST_CHARACTERS_OF_LINK:
                 del session.previews[key]

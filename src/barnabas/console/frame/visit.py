@@ -22,6 +22,7 @@ from barnabas.console.frame.plans import Plan, command_text
 from barnabas.console.frame.problems import EXPECTED, Problem, explain
 from barnabas.console.frame.state import Console, Message, Session
 from barnabas.console.settings import ClusterSettings
+from barnabas.service.access.permissions import Permission
 from barnabas.service.own_topics import is_service_topic
 from barnabas.service.web.events import EventStream, SendEvent
 from barnabas.service.web.sessions import is_token, new_token
@@ -180,6 +181,7 @@ class Visit:
         self,
         title: str,
         work: Callable[[Job], Awaitable[str | None]],
+        shown_with: Permission,
         *,
         command: str = "",
         then: str = "",
@@ -188,7 +190,7 @@ class Visit:
         plan: Plan | None = None,
     ) -> Job:
         """Start work in the background. `job.url` shows it."""
-        job = Job(title, command, then, template, context or {}, is_change=plan is not None)
+        job = Job(title, shown_with, command, then, template, context or {}, is_change=plan is not None)
         job.url = self.url("jobs", job.id)
         self.link.start_job(job, work, plan, self.console.settings.max_jobs)
         return job
@@ -232,7 +234,7 @@ class Visit:
         if self.session is None or self.is_refresh:
             return None
         message, self.session.message = self.session.message, None
-        return message
+        return message if message and self.entered and message.age.seconds < self.entered.trust else None
 
 
 def _encoded(part: str) -> str:

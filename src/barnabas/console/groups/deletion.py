@@ -8,7 +8,7 @@ from typing import Final
 from barnabas.client.admin import Admin, GroupDescription
 from barnabas.client.errors import ClientError
 from barnabas.client.offsets import Place
-from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit
+from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
 from barnabas.console.frame.refusals import check_accepted
 from barnabas.console.groups.described import check_idle, command_for, existing, noun
@@ -109,10 +109,18 @@ async def _plan_remove_member(visit: Visit, form: Form) -> Plan:
     )
 
 
-DELETE: Final = Action("group-delete", "Delete group", _plan_delete, fields=[_GROUP])
+DELETE: Final = Action("group-delete", "Delete group", AS_USER, _plan_delete, fields=[_GROUP])
 DELETE_OFFSETS: Final = Action(
-    "group-delete-offsets", "Delete offsets", _plan_delete_offsets, fields=[_GROUP, Field("topic", kind="hidden")]
+    "group-delete-offsets",
+    "Delete offsets",
+    AS_USER,
+    _plan_delete_offsets,
+    fields=[_GROUP, Field("topic", kind="hidden")],
 )
 REMOVE_MEMBER: Final = Action(
-    "group-remove-member", "Remove member", _plan_remove_member, fields=[_GROUP, Field("instance", kind="hidden")]
+    "group-remove-member",
+    "Remove member",
+    AS_USER,
+    _plan_remove_member,
+    fields=[_GROUP, Field("instance", kind="hidden")],
 )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from barnabas.console.frame import Area, Page
+from barnabas.console.frame import AS_USER, Area, Page
 from barnabas.console.groups.pages import queue_list
 
-AREA: Final = Area("queues", "Queues", pages=[Page("/queues", queue_list)])
+AREA: Final = Area("queues", "Queues", pages=[Page("/queues", queue_list, AS_USER)])

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from barnabas.client.offsets import Place
-from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit
+from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
 from barnabas.console.frame.refusals import check_accepted
 from barnabas.console.groups.described import check_idle, command_for, existing, noun
@@ -157,4 +157,4 @@ async def _plan(visit: Visit, form: Form) -> Plan:
     )
 
 
-RESET: Final = Action("group-reset", "Reset offsets", _plan, fields=_fields)
+RESET: Final = Action("group-reset", "Reset offsets", AS_USER, _plan, fields=_fields)

@@ -8,7 +8,7 @@ from typing import Final
 from starlette.responses import Response
 
 from barnabas.client.admin import Admin
-from barnabas.console.frame import Action, Area, Field, Form, Page, Plan, Problem, Visit, listing
+from barnabas.console.frame import AS_USER, Action, Area, Field, Form, Page, Plan, Problem, Visit, listing
 from barnabas.console.frame.recent import recently
 from barnabas.operations.mirror.links import LinkSettings, change_link
 from barnabas.operations.mirror.status import LinkStatus, NoMirrorLinks, list_links
@@ -84,9 +84,13 @@ async def _plan(visit: Visit, form: Form, *, paused: bool) -> Plan:
 AREA: Final = Area(
     "mirrors",
     "Mirrors",
-    pages=[Page("/mirrors", link_list), Page("/mirrors/{name:name}", link_page)],
+    pages=[Page("/mirrors", link_list, AS_USER), Page("/mirrors/{name:name}", link_page, AS_USER)],
     actions=[
-        Action("mirror-pause", "Pause link", partial(_plan, paused=True), fields=[Field("link", kind="hidden")]),
-        Action("mirror-resume", "Resume link", partial(_plan, paused=False), fields=[Field("link", kind="hidden")]),
+        Action(
+            "mirror-pause", "Pause link", AS_USER, partial(_plan, paused=True), fields=[Field("link", kind="hidden")]
+        ),
+        Action(
+            "mirror-resume", "Resume link", AS_USER, partial(_plan, paused=False), fields=[Field("link", kind="hidden")]
+        ),
     ],
 )

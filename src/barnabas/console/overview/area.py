@@ -7,7 +7,7 @@ from typing import Final
 
 from starlette.responses import Response
 
-from barnabas.console.frame import Area, Page, Visit
+from barnabas.console.frame import AS_USER, Area, Page, Visit
 from barnabas.console.overview.checkup import Checkup, growing_lag
 from barnabas.console.sweep.charts import chart
 from barnabas.console.sweep.shared import sweep_of
@@ -23,7 +23,7 @@ async def overview(visit: Visit) -> Response:
     if picture is None:
         return visit.render("overview/overview.html", picture=None)
     checkup = visit.shared(Checkup)
-    await checkup.keep_fresh(picture)
+    await checkup.keep_fresh(picture, sweep.history)
     found = [*(checkup.causes or ()), *([growing_lag(picture.growing)] if picture.growing else ())]
     by_severity = {severity: [cause for cause in found if cause.severity is severity] for severity in Severity}
     problems = by_severity[Severity.ERROR] + by_severity[Severity.WARNING]
@@ -52,4 +52,4 @@ def _link_of(visit: Visit, entity: str) -> str | None:
     return visit.url(f"{kind}s", name) if is_one else None
 
 
-AREA: Final = Area("overview", "Overview", pages=[Page("/", overview)])
+AREA: Final = Area("overview", "Overview", pages=[Page("/", overview, AS_USER)])

@@ -11,7 +11,9 @@ import trio
 from barnabas.client.admin import TopicDescription
 from barnabas.client.errors import ClientError
 from barnabas.console.frame import Link, Plan
+from barnabas.console.frame.trust import TOO_SLOW, Age
 from barnabas.console.sweep.rows import GroupRow, Picture
+from barnabas.console.sweep.tally import History
 from barnabas.operations.doctor.causes import Cause, causes
 from barnabas.operations.doctor.diagnosis import judge
 from barnabas.operations.doctor.examine import examine_snapshot
@@ -36,7 +38,9 @@ class Checkup:
         self._due = 0.0
         self._seen: object = None
         self._running: trio.Event | None = None
+        self._found: tuple[Sequence[Cause], Age, History] | None = None
         self.causes: Sequence[Cause] | None = None
+        """What may be shown right after `keep_fresh`."""
         self.failure: str | None = None
         self.taken = 0.0
         link.after_change.append(self._expire)
@@ -44,24 +48,32 @@ class Checkup:
     async def _expire(self, _: Plan) -> None:
         self._seen = None
 
-    async def keep_fresh(self, picture: Picture) -> None:
-        """Begin an examination if one is due. Waits only for the very first, and only for a moment."""
-        state = _state(picture)
-        if self._running is None and (state != self._seen or trio.current_time() >= self._due):
+    async def keep_fresh(self, picture: Picture, history: History) -> None:
+        """Begin an examination if one is due. Waits only if there is nothing to show, and only for a moment."""
+        state = _state(picture), history
+        is_fading = self._found is not None and self._found[1].seconds >= self._link.trust / 2
+        if self._running is None and (state != self._seen or is_fading or trio.current_time() >= self._due):
             self._seen, self._running = state, trio.Event()
-            self._link.start_soon(self._examine, picture, self._running)
-            if self.causes is None:
+            self._link.start_soon(self._examine, picture, history, self._running)
+            if self._allowed(history) is None:
                 with trio.move_on_after(_PATIENCE):
                     await self._running.wait()
+        self.causes = self._allowed(history)
 
-    async def _examine(self, picture: Picture, done: trio.Event) -> None:
-        began = trio.current_time()
+    def _allowed(self, history: History) -> Sequence[Cause] | None:
+        if self._found and (self._found[1].seconds >= self._link.trust or self._found[2] is not history):
+            self._found = None
+        return self._found[0] if self._found else None
+
+    async def _examine(self, picture: Picture, history: History, done: trio.Event) -> None:
+        began, age = trio.current_time(), Age()
         silent = [broker.id for broker in picture.brokers if broker.state == "silent"]
         try:
             # In a large cluster these two take too long for the event loop.
             snapshot = await trio.to_thread.run_sync(_snapshot, picture)
             seen = await examine_snapshot(self._link.admin, snapshot, silent=silent)
-            self.causes, self.failure = causes(await trio.to_thread.run_sync(judge, seen)), None
+            self._found = causes(await trio.to_thread.run_sync(judge, seen)), age, history
+            self.failure = TOO_SLOW if age.seconds >= self._link.trust else None
             self.taken = time.time()
         except ClientError as error:
             self.failure = str(error)

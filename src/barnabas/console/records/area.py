@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from barnabas.console.frame import Area, Page
+from barnabas.console.frame import AS_USER, Area, Page
 from barnabas.console.records.browse import browse
 from barnabas.console.records.dead_letters import REPLAY, count_dead_letters, dead_letters
 from barnabas.console.records.download import download, download_part
@@ -18,14 +18,14 @@ AREA: Final = Area(
     "records",
     "Records",
     pages=[
-        Page(f"{_TOPIC}/records", browse),
-        Page(f"{_TOPIC}/records/download", download),
-        Page(f"{_TOPIC}/records/tail", tail_page),
-        Page(f"{_TOPIC}/records/tail/events", tail_events),
-        Page(f"{_TOPIC}/records/{{partition:number}}/{{offset:number}}", record_page),
-        Page(f"{_TOPIC}/records/{{partition:number}}/{{offset:number}}/{{part:name}}", download_part),
-        Page(f"{_TOPIC}/dead-letters", dead_letters),
-        Page(f"{_TOPIC}/dead-letters/count", count_dead_letters, post=True),
+        Page(f"{_TOPIC}/records", browse, AS_USER),
+        Page(f"{_TOPIC}/records/download", download, AS_USER),
+        Page(f"{_TOPIC}/records/tail", tail_page, AS_USER),
+        Page(f"{_TOPIC}/records/tail/events", tail_events, AS_USER),
+        Page(f"{_TOPIC}/records/{{partition:number}}/{{offset:number}}", record_page, AS_USER),
+        Page(f"{_TOPIC}/records/{{partition:number}}/{{offset:number}}/{{part:name}}", download_part, AS_USER),
+        Page(f"{_TOPIC}/dead-letters", dead_letters, AS_USER),
+        Page(f"{_TOPIC}/dead-letters/count", count_dead_letters, AS_USER, post=True),
     ],
     actions=[PRODUCE, REPLAY],
     listed=False,

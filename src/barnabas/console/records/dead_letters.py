@@ -8,7 +8,7 @@ from typing import Any, Final
 import trio
 from starlette.responses import Response
 
-from barnabas.console.frame import Action, Field, Form, Job, Plan, Problem, Visit, listing
+from barnabas.console.frame import AS_USER, Action, Field, Form, Job, Plan, Problem, Visit, listing
 from barnabas.console.frame.plans import about
 from barnabas.console.records.turns import SURVEYS
 from barnabas.console.records.view import open_view
@@ -18,6 +18,8 @@ from barnabas.operations.dead_letters.replay import replay_dead_letters, replay_
 from barnabas.operations.dead_letters.survey import DeadLetterSurvey
 from barnabas.operations.errors import NoWayBack
 from barnabas.operations.wording import counted
+from barnabas.protocol.acls import AclOperation
+from barnabas.service.access.permissions import on_topic
 from barnabas.service.own_topics import is_service_topic
 
 PAGE_SECONDS: Final = 10.0
@@ -52,7 +54,8 @@ async def count_dead_letters(visit: Visit, topic: str) -> Response:
         return f"Found {counted(job.result.count, 'dead letter')}."
 
     title, then = f"Count the dead letters in {topic}", visit.url("topics", topic, "records")
-    return visit.redirect(visit.start_job(title, work, then=then, template="records/counted.html").url)
+    job = visit.start_job(title, work, on_topic(AclOperation.READ, topic), then=then, template="records/counted.html")
+    return visit.redirect(job.url)
 
 
 async def _plan(visit: Visit, form: Form) -> Plan:
@@ -96,6 +99,7 @@ async def _plan(visit: Visit, form: Form) -> Plan:
         f"Replay {counted(survey.count, 'dead letter')} of {topic}",
         command=["dead-letters", "replay", *about(topic, *words, "--yes")],
         job=work,
+        shown_with=on_topic(AclOperation.READ, topic),
         then=visit.url("topics", topic, "dead-letters"),
         changes=[f"Send {counted(count, 'record')} to {name}" for name, count in targets.items()],
         warnings=["Every group that reads there gets them. If you stop the replay, a later one may send some twice."],
@@ -106,6 +110,7 @@ async def _plan(visit: Visit, form: Form) -> Plan:
 REPLAY: Final = Action(
     "dead-letters-replay",
     "Replay dead letters",
+    AS_USER,
     _plan,
     fields=[
         Field("topic", kind="hidden"),

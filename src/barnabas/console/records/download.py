@@ -20,6 +20,7 @@ from starlette.types import Receive, Scope, Send
 
 from barnabas.client.errors import ClientError
 from barnabas.console.frame import Problem, Visit
+from barnabas.console.frame.trust import Age
 from barnabas.console.records.turns import DOWNLOADS, PAGES
 from barnabas.console.records.view import View, open_view, read_position, within
 from barnabas.operations.records.contents import Content, plain
@@ -27,7 +28,9 @@ from barnabas.operations.records.json_text import laid_out, strict_line
 from barnabas.operations.records.lines import long_line, record_fields, record_line
 from barnabas.operations.records.pages import read_all, read_page
 from barnabas.operations.records.slices import Entry
+from barnabas.protocol.acls import AclOperation
 from barnabas.runtime.logging import get_logger
+from barnabas.service.access.permissions import on_topic
 
 log = get_logger("barnabas.console")
 
@@ -121,7 +124,14 @@ class _Download(Response):
             nursery.cancel_scope.cancel()
 
     async def _send_all(self, send: Send) -> None:
+        link, confirmed = self._visit.link, Age()
+
         async def write(data: bytes) -> None:
+            nonlocal confirmed
+            if confirmed.seconds >= link.trust / 2:  # a slow browser takes long over what one fetch has brought
+                confirmed = Age()
+                if await link.lacks([on_topic(AclOperation.READ, view.reader.topic)]):
+                    raise ClientError("the user may no longer read the topic")
             if not self._visit.is_still_in():
                 raise ClientError("the session has ended")
             await send({"type": "http.response.body", "body": data, "more_body": True})

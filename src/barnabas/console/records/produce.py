@@ -16,7 +16,7 @@ from barnabas.client.dead_letters.headers import Header, own_headers
 from barnabas.client.errors import ClientError, SchemaRegistryError, SerializationError
 from barnabas.client.producer.producer import SupervisedProducer
 from barnabas.client.schemas.framing import HEADERS, split
-from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit
+from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
 from barnabas.console.records.turns import PAGES
 from barnabas.console.records.view import open_view
@@ -260,4 +260,4 @@ async def _send(
     return f"Wrote the record at offset {sent.offset} of partition {sent.partition}."
 
 
-PRODUCE: Final = Action("record-produce", "Produce a record", _plan, fields=_fields)
+PRODUCE: Final = Action("record-produce", "Produce a record", AS_USER, _plan, fields=_fields)

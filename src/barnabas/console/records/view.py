@@ -29,7 +29,7 @@ _KEPT: Final = ("partition", "isolation", "keys", "values", "text", "key", "head
 
 class _Schemas(WriterSchemas):
     def __init__(self, link: Link) -> None:
-        super().__init__(link.registry)
+        super().__init__(link.registry, link.trust / 2)  # the registry's own answer may be five seconds old
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,7 @@ from collections.abc import Awaitable
 from typing import Final, TypeVar
 
 from barnabas.client.errors import SchemaRegistryError
-from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit
+from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.schemas.differences import side_by_side
 from barnabas.console.schemas.drafts import (
     checked_subject,
@@ -145,11 +145,12 @@ async def _delete(visit: Visit, form: Form) -> Plan:
     )
 
 
-REGISTER: Final = Action("schema-register", "Register a schema", _register, fields=_register_fields)
-LEVEL: Final = Action("schema-compatibility", "Change compatibility", _level, fields=_level_fields)
+REGISTER: Final = Action("schema-register", "Register a schema", AS_USER, _register, fields=_register_fields)
+LEVEL: Final = Action("schema-compatibility", "Change compatibility", AS_USER, _level, fields=_level_fields)
 DELETE: Final = Action(
     "schema-delete",
     "Delete schemas",
+    AS_USER,
     _delete,
     fields=[
         Field("subject", kind="hidden"),

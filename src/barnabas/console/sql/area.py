@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from typing import Final
 
-from barnabas.console.frame import Area, Page
+from barnabas.console.frame import AS_USER, Area, Page
 from barnabas.console.sql import editor, queries
 
 AREA: Final = Area(
     "sql",
     "SQL",
     [
-        Page("/sql", editor.editor_page),
-        Page("/sql/results", editor.results, post=True),
-        Page("/sql/queries", queries.query_list),
-        Page("/sql/queries/{id:name}", queries.query_page),
+        Page("/sql", editor.editor_page, AS_USER),
+        Page("/sql/results", editor.results, AS_USER, post=True),
+        Page("/sql/queries", queries.query_list, AS_USER),
+        Page("/sql/queries/{id:name}", queries.query_page, AS_USER),
     ],
     [editor.RUN, *queries.ACTIONS],
 )

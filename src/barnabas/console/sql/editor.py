@@ -9,7 +9,7 @@ from typing import Final
 import trio
 from starlette.responses import Response
 
-from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit
+from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.names import visible
 from barnabas.console.sql.server import check_records, server_of
 from barnabas.service.web.events import SendEvent
@@ -159,6 +159,7 @@ def _summary(entities: Sequence[dict[str, object]]) -> str:
 RUN: Final = Action(
     "sql-run",
     "Run",
+    AS_USER,
     _plan,
     [
         Field("statements", "Statements", kind="textarea", required=True),

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 from starlette.responses import Response
 
-from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit, listing
+from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit, listing
 from barnabas.console.sql.editor import run_changes
 from barnabas.console.sql.server import server_of
 from barnabas.sql.client import SqlClient
@@ -77,7 +77,7 @@ def _action(title: str, effect: str, *, destroys: bool = False) -> Action:
             confirm=id if destroys else None,
         )
 
-    return Action(f"query-{title.lower()}", title, plan, [Field("query", kind="hidden")])
+    return Action(f"query-{title.lower()}", title, AS_USER, plan, [Field("query", kind="hidden")])
 
 
 ACTIONS = (

@@ -8,7 +8,7 @@ from typing import Final
 from starlette.responses import Response
 
 from barnabas.client.admin import Admin
-from barnabas.console.frame import Action, Area, Field, Form, Page, Plan, Problem, Visit, listing
+from barnabas.console.frame import AS_USER, Action, Area, Field, Form, Page, Plan, Problem, Visit, listing
 from barnabas.console.frame.plans import about
 from barnabas.console.frame.recent import recently
 from barnabas.console.streams.layout import lay_out
@@ -90,6 +90,8 @@ async def _plan_reset(visit: Visit, form: Form) -> Plan:
 AREA: Final = Area(
     "streams",
     "Streams",
-    pages=[Page("/streams", application_list), Page("/streams/{name:name}", application)],
-    actions=[Action("streams-reset", "Reset application", _plan_reset, fields=[Field("application", kind="hidden")])],
+    pages=[Page("/streams", application_list, AS_USER), Page("/streams/{name:name}", application, AS_USER)],
+    actions=[
+        Action("streams-reset", "Reset application", AS_USER, _plan_reset, fields=[Field("application", kind="hidden")])
+    ],
 )

@@ -8,7 +8,7 @@ from barnabas.console.sweep.sweep import Sweep
 
 
 def _start(link: Link) -> Sweep:
-    sweep = Sweep(link.admin)
+    sweep = Sweep(link.admin, trust=link.trust)
 
     async def show_change(plan: Plan) -> None:
         if plan.topics or plan.groups:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Collection, Mapping
 from contextlib import suppress
+from math import inf
 from typing import Final, NoReturn
 
 import trio
@@ -14,14 +15,17 @@ from barnabas.client.admin import Admin, ClusterDescription, QuorumDescription
 from barnabas.client.admin.cluster import quorum_of, quorum_request
 from barnabas.client.errors import BrokerError, ClientError, TimedOut
 from barnabas.client.metadata import NO_LEADER
+from barnabas.console.frame.trust import TOO_SLOW, Age
 from barnabas.console.sweep.brokers import PATIENCE, Brokers, Pace
 from barnabas.console.sweep.facts import Gap, GroupFacts, Patch, Survey, TopicFacts
 from barnabas.console.sweep.groups import read_groups
 from barnabas.console.sweep.rows import Picture
-from barnabas.console.sweep.tally import Tally
+from barnabas.console.sweep.tally import History, Tally
 from barnabas.console.sweep.topics import list_topics, read_offsets, read_past, read_sizes
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.describe_quorum import DescribeQuorumResponse
+from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
+from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
 
 INTERVAL: Final = 10.0
 """The least number of seconds between passes."""
@@ -35,34 +39,53 @@ _PASTS_AT_ONCE: Final = 250
 class Sweep:
     """Start `run` in a nursery. All its requests use the login of `admin`."""
 
-    def __init__(self, admin: Admin, *, interval: float = INTERVAL) -> None:
+    def __init__(self, admin: Admin, *, interval: float = INTERVAL, trust: float = inf) -> None:
+        """No picture is shown more than `trust` seconds after its pass began."""
+        self._trust: Final = trust
         self._admin: Final = admin
         self._interval: Final = interval
-        self._tally: Final = Tally()
+        self._tally = Tally()
         self._tallying: Final = trio.Lock()
-        self._pace: Final = Pace(lambda: self.latest is None or self._waiting > 0)
+        self._pace: Final = Pace(lambda: self._latest is None or self._waiting > 0 or self._is_fading)
         self._survey: Survey | None = None
         self._patches: Final[list[Patch]] = []
         self._waiting = 0
         self._begun = 0
         self._ended = trio.Event()
         self._wanted = trio.Event()
-        self.history: Final = self._tally.history
-        self.latest: Picture | None = None
-        """The last good picture. None until the first pass has succeeded."""
+        self._latest: Picture | None = None
+        self._age = Age()
+        self._counted: tuple[set[str], set[str]] = set(), set()
+        """The topics and groups that the history's sums have."""
         self.failure: str | None = None
         """Why the last pass failed, if it did."""
         self.passes = 0
         """The number of passes that have ended, well or not."""
 
     @property
+    def latest(self) -> Picture | None:
+        """The last good picture, if it may still be shown."""
+        return self._latest if self._age.seconds < self._trust else None
+
+    @property
+    def history(self) -> History:
+        """It is replaced when the user loses the right to a topic or group."""
+        return History() if self.latest is None else self._tally.history
+
+    @property
+    def _is_fading(self) -> bool:
+        return self._age.seconds >= self._trust / 2
+
+    @property
     def age(self) -> float | None:
         """The seconds since the last good picture was taken."""
-        return None if self.latest is None else time.time() - self.latest.taken
+        return None if self._latest is None else time.time() - self._latest.taken
 
     async def picture(self, patience: float = 3.0) -> Picture | None:
-        """The last good picture. Waits at most `patience` seconds for the first pass."""
-        if not self.passes:
+        """The last good picture. Waits at most `patience` seconds if there is none."""
+        if self._is_fading and self._begun == self.passes and self.failure in (None, TOO_SLOW):
+            self.hurry()
+        if self.latest is None and not self.failure:
             with trio.move_on_after(patience):
                 await self._ended.wait()
         return self.latest
@@ -97,7 +120,7 @@ class Sweep:
             began = trio.current_time()
             try:
                 is_whole = await self._pass()
-                self.failure = None
+                self.failure = TOO_SLOW if self.latest is None else None
             except ClientError as error:
                 self.failure, is_whole = str(error), False
             self.passes += 1
@@ -127,8 +150,8 @@ class Sweep:
 
     async def _pass(self) -> bool:
         """Returns whether all brokers answered."""
+        cluster, age = await self._describe_cluster(), Age()
         self._patches.clear()
-        cluster = await self._describe_cluster()
         brokers = self._brokers(cluster, "sweep")
         groups, complete = await read_groups(brokers, None)  # before the ends, so that no group is ahead of its topic
         topics = await list_topics(brokers, None)
@@ -136,8 +159,11 @@ class Sweep:
         taken = time.time()
         disks = await read_sizes(brokers, topics)
         quorum = await self._quorum(cluster, brokers)
-        if self._survey is not None:
+        if self._trust < inf and await self._has_lost_rights(brokers, topics, groups):
+            self._tally = Tally()
+        elif self._survey is not None:
             groups = _unanswered(self._survey.groups, groups, complete, brokers, topics) | groups
+        self._counted = set(topics), _with_offsets(groups)
         gaps = tuple(brokers.gaps.values())
         survey = Survey(taken, cluster, topics, groups, disks, quorum, frozenset(brokers.silent), gaps)
         too_old = await self._pace.run(self._tally.advance(survey))
@@ -147,7 +173,22 @@ class Sweep:
             for patch in self._patches:  # they may be newer than what this pass has read
                 survey = patch.applied_to(survey)
             await self._publish(survey, record=True)
+            self._age = age
         return not brokers.silent
+
+    async def _has_lost_rights(
+        self, brokers: Brokers, topics: Collection[str], groups: Mapping[str, GroupFacts]
+    ) -> bool:
+        """Whether something has left the lists because it is forbidden now."""
+        codes: set[int] = set()
+        if gone := sorted(self._counted[0].difference(topics)):
+            named = [MetadataRequest.MetadataRequestTopic(name=name) for name in gone]
+            request = MetadataRequest(topics=named, allow_auto_topic_creation=False)
+            codes.update(each.error_code for each in (await brokers.ask_any(request, MetadataResponse)).topics)
+        if gone := sorted(self._counted[1] - _with_offsets(groups)):
+            found = await brokers.ask_any(FindCoordinatorRequest(coordinator_keys=gone), FindCoordinatorResponse)
+            codes.update(each.error_code for each in found.coordinators)
+        return bool(codes & {ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.GROUP_AUTHORIZATION_FAILED})
 
     async def _quorum(self, cluster: ClusterDescription, brokers: Brokers) -> QuorumDescription | None:
         """This has a connection of its own, because a broker that waits for a controller is not silent."""
@@ -164,7 +205,7 @@ class Sweep:
         return None
 
     async def _patch(self, cluster: ClusterDescription, names: frozenset[str], group_names: frozenset[str]) -> None:
-        brokers = self._brokers(cluster, "sweep news")
+        brokers, begun = self._brokers(cluster, "sweep news"), self._begun
         brokers.silent.update(self._survey.silent if self._survey is not None else ())
         groups, complete = await read_groups(brokers, group_names)
         topics = await list_topics(brokers, names)
@@ -173,16 +214,23 @@ class Sweep:
             await read_sizes(brokers, topics)
         async with self._tallying:
             assert self._survey is not None
+            if self.passes > begun and not self.failure:  # a later pass has read them
+                return
             known = self._survey.groups
             told = {n for n in group_names if n in groups or n not in known or known[n].coordinator in complete}
             patch = Patch(names, told, topics, groups)
-            self._patches.append(patch)
+            if self._begun == begun:
+                self._patches.append(patch)
             self._tally.forget_trends(told)
             await self._publish(patch.applied_to(self._survey), record=False)
 
     async def _publish(self, survey: Survey, *, record: bool) -> None:
-        self.latest = await self._pace.run(self._tally.picture(survey, record=record))
+        self._latest = await self._pace.run(self._tally.picture(survey, record=record))
         self._survey = survey
+
+
+def _with_offsets(groups: Mapping[str, GroupFacts]) -> set[str]:
+    return {name for name, each in groups.items() if each.positions is not None}
 
 
 def _unanswered(

@@ -10,7 +10,7 @@ import trio
 
 from barnabas.client.admin import NewTopic, TopicDescription
 from barnabas.client.errors import BrokerError
-from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit
+from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.refusals import check_accepted
 from barnabas.console.sweep.rows import TopicRow
 from barnabas.console.sweep.shared import sweep_of
@@ -199,6 +199,7 @@ async def _delete(visit: Visit, form: Form) -> Plan:
 CREATE: Final = Action(
     "topic-create",
     "Create topic",
+    AS_USER,
     _create,
     fields=[
         Field("topic", "Name", required=True, help="Letters, digits, dots, underscores and hyphens."),
@@ -212,12 +213,14 @@ CREATE: Final = Action(
 GROW: Final = Action(
     "topic-grow",
     "Add partitions",
+    AS_USER,
     _grow,
     fields=[_TOPIC, Field("partitions", "Partitions", kind="number", required=True, help="The new total.")],
 )
 TRIM: Final = Action(
     "topic-trim",
     "Delete old records",
+    AS_USER,
     _trim,
     fields=[
         _TOPIC,
@@ -237,4 +240,4 @@ TRIM: Final = Action(
         Field("partitions", "Partitions", placeholder="All", help="For example 0,2."),
     ],
 )
-DELETE: Final = Action("topic-delete", "Delete topic", _delete, fields=[_TOPIC])
+DELETE: Final = Action("topic-delete", "Delete topic", AS_USER, _delete, fields=[_TOPIC])

@@ -6,7 +6,7 @@ from typing import Final
 
 from barnabas.client.admin import Admin, HangingTransaction
 from barnabas.client.offsets import Place
-from barnabas.console.frame import Action, Field, Form, Plan, Problem, Visit
+from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
 from barnabas.console.transactions.pages import find, is_open, missing
 from barnabas.operations.transactions import open_transaction
@@ -93,10 +93,13 @@ async def _plan_abort_hanging(visit: Visit, form: Form) -> Plan:
     )
 
 
-ABORT: Final = Action("transaction-abort", "Abort transaction", _plan_abort, fields=[Field("id", kind="hidden")])
+ABORT: Final = Action(
+    "transaction-abort", "Abort transaction", AS_USER, _plan_abort, fields=[Field("id", kind="hidden")]
+)
 ABORT_HANGING: Final = Action(
     "transaction-abort-hanging",
     "Abort hanging transaction",
+    AS_USER,
     _plan_abort_hanging,
     fields=[Field(name, kind="hidden") for name in ("topic", "partition", "offset")],
 )

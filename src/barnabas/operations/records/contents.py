@@ -7,6 +7,7 @@ import re
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from math import inf
 from typing import Final, Literal, TypeVar, get_args
 
 import msgspec
@@ -87,12 +88,14 @@ class Decoder:
         self._formats: Final = {True: keys, False: values}
         self._schemas: Final = schemas
         self._limits: Final = limits
-        self._found: Final[dict[SchemaKey, WriterSchema | str]] = {}
+        self._found: dict[SchemaKey, WriterSchema | str] = {}
         self._misses: Final = {True: 0, False: 0}
 
     async def turn(self, entries: Sequence[Entry], work: Callable[[Entry], T], *, decodes: bool = True) -> list[T]:
         """Do `work` in a thread for the first entries, at least one. Only there may `key` and `value` be called."""
         entries = entries[:_TURN_ENTRIES]
+        if self._schemas.trust < inf:
+            self._found = {key: each for key, each in self._found.items() if isinstance(each, str)}
         for key, is_key in dict.fromkeys(self._schema_keys(entries) if decodes else ()):
             if key not in self._found and self._misses[is_key] < _MOST_MISSES:
                 found = self._found[key] = await self._schemas.find(key)

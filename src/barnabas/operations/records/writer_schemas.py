@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from math import inf
 from typing import Any, Final
 
 import msgspec
@@ -36,7 +37,9 @@ class WriterSchema(msgspec.Struct, frozen=True):
 class WriterSchemas:
     """The schemas of one registry, as one user may see them."""
 
-    def __init__(self, registry: SchemaRegistry | None) -> None:
+    def __init__(self, registry: SchemaRegistry | None, trust: float = inf) -> None:
+        """`trust`: the seconds after which the registry must confirm that the user may see a schema."""
+        self.trust: Final = trust
         self._registry: Final = registry
         self._kept: Final[dict[SchemaKey, tuple[float, WriterSchema | str]]] = {}
         self._outage = (0.0, "")
@@ -62,7 +65,10 @@ class WriterSchemas:
         except (ClientError, ValueError) as error:
             found = str(error)
         self._kept.pop(key, None)
-        self._kept[key] = (now + (_FAILURE_SECONDS if isinstance(found, str) else _KEPT_SECONDS), found)
+        self._kept[key] = (
+            now + (_FAILURE_SECONDS if isinstance(found, str) else min(_KEPT_SECONDS, self.trust)),
+            found,
+        )
         if len(self._kept) > _MOST_KEPT:
             del self._kept[next(iter(self._kept))]
         return found

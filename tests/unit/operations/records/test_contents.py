@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import json
 import sys
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from barnabas.client.errors import ClientError
 from barnabas.operations.errors import InvalidInput
+from barnabas.operations.records import writer_schemas
 from barnabas.operations.records.bounds import check_avro, check_protobuf
 from barnabas.operations.records.contents import Decoder
 from barnabas.operations.records.json_text import parse_json, tokens
@@ -190,3 +193,13 @@ async def test_a_search_needs_all_of_its_tests(query, found):
     ]
     search = Search(query, decoder())
     assert [index for index, each in enumerate(entries) if (await search.sift([each]))[0]] == found
+
+
+async def test_a_schema_is_not_used_after_the_right_to_it(mock_clock, monkeypatch):
+    answers = [Mock(schema=Mock(type="JSON")), ClientError("not allowed")]
+    monkeypatch.setattr(writer_schemas, "written_with", AsyncMock(side_effect=answers))
+    own, kinds = Decoder("t", WriterSchemas(Mock(), trust=7), Limits()), []
+    for _ in range(3):
+        kinds += [each.kind for each in await own.each([entry(b"\0\0\0\0\7{}")], own.value)]
+        mock_clock.jump(4)
+    assert kinds == ["json", "json", "hex"]
