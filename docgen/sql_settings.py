@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from barnabas.service.settings import declared_in
+from barnabas.service.web.settings import WebSettings
 from barnabas.sql import properties
 from barnabas.sql.engine import settings as engine
 from barnabas.sql.rest import settings as rest
@@ -28,13 +30,15 @@ def page() -> str:
         [code(name), _default(each.default), "yes" if each.in_session else "", each.meaning]
         for name, each in engine.SETTINGS.items()
     ]
+    of_api = [*declared_in(rest.RestSettings), *declared_in(WebSettings)]
     fixed = [[code(name), f"it can only be {code(value)}"] for name, value in properties.ALWAYS.items()]
     return markdown.page(
         "Settings of SQL servers",
         "the tables in `sql/properties.py`, `sql/rest/settings.py` and `sql/engine/settings.py`",
         _INTRODUCTION,
         "## The REST API",
-        _table(rest.SETTINGS),
+        _table({each.name: (rest.DEFAULTS[each.name], each.doc) for each in of_api}),
+        f"With a login, any host name is allowed by default. For `{rest.INSERTS}`, the size limit is for each line.",
         "## Connections",
         _table(properties.CONNECTIONS),
         markdown.table(["settings that begin with", "are for"], _FAMILIES),

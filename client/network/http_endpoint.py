@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Callable
-from typing import Final
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import ClassVar, Final
 from urllib.parse import unquote, urlsplit
 
-from barnabas.client.errors import ConfigurationError
+import trio
+
+from barnabas.client.errors import AuthenticationFailed, ClientError, ConfigurationError, TimedOut
 from barnabas.client.security import SecuritySettings, security_of
 from barnabas.net.addresses import host_port_text
 from barnabas.net.tls import TlsNetwork
-from barnabas.net.transport import Network, TcpNetwork, Transport
+from barnabas.net.transport import Network, TcpNetwork, TlsError, Transport
 
 _PORTS: Final = {"http": 80, "https": 443}
 
@@ -56,3 +59,37 @@ class HttpEndpoint:
 
     async def connect(self) -> Transport:
         return await self._network.connect(*self._address)
+
+
+class ServiceClient:
+    """Each call has a connection of its own, and raises ClientError."""
+
+    _SERVER: ClassVar[str]
+    _HINT: ClassVar[str]
+    _UNREACHABLE: ClassVar[type[ClientError]]
+
+    def __init__(
+        self,
+        url: str,
+        *,
+        login: str | None = None,
+        token: str | Callable[[], str] | None = None,
+        tls: SecuritySettings | None = None,
+        timeout: float = 120.0,
+    ) -> None:
+        """`login` is `user:password`, and may also be part of the URL. `tls` has `ssl_` settings for https."""
+        self._api: Final = HttpEndpoint(url, login, tls, self._HINT, token)
+        self.url: Final = self._api.url
+        """Without the login."""
+        self._timeout: Final = timeout
+
+    @contextmanager
+    def _reaching(self) -> Iterator[None]:
+        try:
+            yield
+        except TlsError as error:
+            raise AuthenticationFailed(f"the {self._SERVER} at {self.url}: {error}") from None
+        except OSError as error:
+            raise self._UNREACHABLE(f"no {self._SERVER} answers at {self.url}: {error.strerror or error}") from None
+        except trio.TooSlowError:
+            raise TimedOut(f"the {self._SERVER} at {self.url} has not answered within {self._timeout:g} s") from None

@@ -5,7 +5,7 @@ with Java's workers too. Answers are the API's JSON, as dicts and lists.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import closing
 from typing import Any, Final, Literal
 from urllib.parse import quote, urlencode
@@ -13,13 +13,11 @@ from urllib.parse import quote, urlencode
 import msgspec
 import trio
 
-from barnabas.client.errors import AuthenticationFailed, ClientError, TimedOut
-from barnabas.client.network.http_endpoint import HttpEndpoint
-from barnabas.client.security import SecuritySettings
+from barnabas.client.errors import AuthenticationFailed, ClientError
+from barnabas.client.network.http_endpoint import ServiceClient
 from barnabas.connect import answers
 from barnabas.net.http.client import exchange
 from barnabas.net.http.conversation import Request, Response
-from barnabas.net.transport import TlsError
 
 DEFAULT_URL: Final = "http://127.0.0.1:8083"
 Json = dict[str, Any]
@@ -39,29 +37,9 @@ class NoWorkerAvailable(ClientError):
     retriable = True
 
 
-class ConnectClient:
-    """Each call has a connection of its own, and raises ClientError."""
-
-    def __init__(
-        self,
-        url: str = DEFAULT_URL,
-        *,
-        login: str | None = None,
-        token: str | Callable[[], str] | None = None,
-        tls: SecuritySettings | None = None,
-        timeout: float = 120.0,
-    ) -> None:
-        """`login` is `user:password`, and may also be part of the URL. `tls` has `ssl_` settings for https."""
-        self._api: Final = HttpEndpoint(
-            url, login, tls, f"the address of a Connect worker looks like {DEFAULT_URL}", token
-        )
-        self.url: Final = self._api.url
-        """Without the login."""
-        self._timeout: Final = timeout
-        self._headers: Final = [
-            ("Accept", "application/json"),
-            ("Content-Type", "application/json"),
-        ]
+class ConnectClient(ServiceClient):
+    _SERVER, _UNREACHABLE = "Connect worker", NoWorkerAvailable
+    _HINT = f"the address of a Connect worker looks like {DEFAULT_URL}"
 
     async def connectors(self) -> Any:
         """The `info` and `status` of each connector, by name."""
@@ -129,17 +107,10 @@ class ConnectClient:
         values = {name: json.dumps(value) if isinstance(value, bool) else value for name, value in query.items()}
         target = "/".join([self._api.path, *(quote(part, safe="") for part in path or [""])])
         target += f"?{urlencode(values, doseq=True)}" if values else ""
-        headers = [*self._headers, *self._api.headers]
+        headers = [("Accept", "application/json"), ("Content-Type", "application/json"), *self._api.headers]
         request = Request(method, target, headers, b"" if body is None else json.dumps(body).encode())
-        try:
-            with trio.fail_after(self._timeout), closing(await self._api.connect()) as transport:
-                return self._read(await exchange(transport, self._api.authority, request))
-        except TlsError as error:
-            raise AuthenticationFailed(f"the Connect worker at {self.url}: {error}") from None
-        except OSError as error:
-            raise NoWorkerAvailable(f"no Connect worker answers at {self.url}: {error.strerror or error}") from None
-        except trio.TooSlowError:
-            raise TimedOut(f"the Connect worker at {self.url} has not answered within {self._timeout:g} s") from None
+        with self._reaching(), trio.fail_after(self._timeout), closing(await self._api.connect()) as transport:
+            return self._read(await exchange(transport, self._api.authority, request))
 
     def _shaped(self, shape: Any, found: Any) -> Any:
         try:

@@ -7,7 +7,8 @@ from typing import Any, Final
 
 import trio
 
-from barnabas.connect.client import ConnectClient, WorkerError
+from barnabas.client.security import SecuritySettings
+from barnabas.connect.client import DEFAULT_URL, ConnectClient, WorkerError
 from barnabas.operations.declared.connector_plans import DIGEST, ConnectorPlan, with_digest
 from barnabas.operations.declared.state import RealConnector
 from barnabas.service.masking import MASK, Masker
@@ -17,6 +18,18 @@ _PAUSES: Final = (0.1, 0.3, 1, 2, 4, 8)
 
 class Workers(ConnectClient):
     """A Connect cluster for `open_platform`: `Workers("http://localhost:8083")`."""
+
+    def __init__(
+        self,
+        url: str = DEFAULT_URL,
+        *,
+        login: str | None = None,
+        tls: SecuritySettings | None = None,
+        timeout: float = 120.0,
+        token: str | None = None,
+    ) -> None:
+        """`login` is `user:password`, and may also be part of the URL. `tls` has `ssl_` settings for https."""
+        super().__init__(url, login=login, token=token, tls=tls, timeout=timeout)
 
     async def ask(self, method: str, *path: str, body: object = None, **query: bool | Sequence[str]) -> Any:
         """Each change starts a rebalance, during which Java's workers refuse the next one."""

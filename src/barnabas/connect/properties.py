@@ -10,6 +10,7 @@ from barnabas.connect.herder.settings import HerderSettings
 from barnabas.connect.rest import settings as rest
 from barnabas.runtime.settings.settings import Settings, SettingsError, unknown_setting
 from barnabas.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary, process_settings
+from barnabas.service.web.api_settings import USERS
 
 _OF_GROUPS: Final = (
     "group.id",
@@ -25,7 +26,7 @@ _NEEDLESS: Final[Mapping[str, str]] = {
     "inter.worker.": "workers speak only to the brokers, never to each other; remove it",
     "rest.advertised.listener": "workers speak only to the brokers, never to each other; remove it",
     "connect.protocol": "workers always rebalance cooperatively; remove it",
-    "rest.extension.classes": f"Java's extensions cannot run here; {rest.USERS} gives the API a login",
+    "rest.extension.classes": f"Java's extensions cannot run here; {USERS} gives the API a login",
     "metric.reporters": "Java's reporters cannot run here, and /metrics has the figures; remove it",
     "admin.listeners": "the routes below /admin are on the one listener; remove it",
 }

@@ -15,11 +15,14 @@ from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.security import security_of
 from barnabas.connect.client import ConnectClient
 from barnabas.console.oidc import settings as oidc
+from barnabas.console.settings import HIDDEN as HIDDEN
+from barnabas.console.settings import READ_ONLY as READ_ONLY
 from barnabas.console.settings import ClusterSettings, ConsoleSettings, name_for
 from barnabas.runtime.settings.settings import SettingsError, unknown_setting
 from barnabas.service.access.credentials import Credentials
 from barnabas.service.access.policy import takes_kafka_users
 from barnabas.service.access.users_file import users_of_setting
+from barnabas.service.settings import defaults_of, with_prefix
 from barnabas.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary
 from barnabas.service.web import settings as web
 from barnabas.sql.client import SqlClient
@@ -27,8 +30,6 @@ from barnabas.sql.client import SqlClient
 BOOTSTRAP: Final = "kafka.bootstrap.servers"
 LOGIN: Final = "barnabas.console.login"
 USERS: Final = "barnabas.http.users.file"
-READ_ONLY: Final = "barnabas.console.read.only"
-HIDDEN: Final = "barnabas.console.hidden.records"
 NAME: Final = "barnabas.console.cluster.name"
 _TOPIC_GLOB: Final = re.compile(r"(?:[\w.*?-]|\[!?[\w.-]+\])+", re.ASCII)
 _REGISTRY: Final = "schema.registry.url"
@@ -40,22 +41,12 @@ DEFAULTS: Final[Mapping[str, str]] = {
     "listeners": "http://127.0.0.1:8080",
     LOGIN: "false",
     USERS: "",
-    READ_ONLY: "false",
-    HIDDEN: "",
     NAME: "",
-    "barnabas.console.session.idle.ms": "3600000",
-    "barnabas.console.session.max.ms": "43200000",
-    "barnabas.console.login.check.ms": "5000",
-    "barnabas.console.max.users": "50",
-    "barnabas.console.max.jobs": "8",
-    "barnabas.console.max.streams": "32",
-    "barnabas.console.max.batch.bytes": str(16 * 1024 * 1024),
-    "barnabas.console.max.decoded.bytes": str(2 * 1024 * 1024),
-    **web.DEFAULTS,
-    **oidc.DEFAULTS,
+    **defaults_of(ConsoleSettings, web.WebSettings, oidc.OidcSettings),
 }
 _OF_CLUSTER: Final = (BOOTSTRAP, _REGISTRY, _CONNECT, _SQL, _SOURCE, _USER)
 _SECURITY: Final = ("kafka.security.", "kafka.sasl.", "kafka.ssl.", "schema.registry.ssl.", "connect.ssl.", "sql.ssl.")
+_LONGEST_LOGIN_CHECK: Final = 10.0
 _MECHANISMS: Final = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
 
 
@@ -86,17 +77,8 @@ def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] 
         tuple(replace(each, users=users) for each in clusters),
         listener,
         login or bool(users),
-        reader.flag(READ_ONLY),
-        reader.texts(HIDDEN),
-        reader.number("barnabas.console.session.idle.ms", 1000) / 1000,
-        reader.number("barnabas.console.session.max.ms", 1000) / 1000,
-        min(reader.number("barnabas.console.login.check.ms", 1000) / 1000, 10),
-        reader.number("barnabas.console.max.users"),
-        reader.number("barnabas.console.max.jobs"),
-        reader.number("barnabas.console.max.streams"),
-        reader.number("barnabas.console.max.batch.bytes"),
-        reader.number("barnabas.console.max.decoded.bytes"),
-        oidc.read_oidc(reader, given, has_kafka_login=login),
+        oidc=oidc.read_oidc(reader, given, has_kafka_login=login),
+        **reader.declared(ConsoleSettings),
     )
     reader.mistakes.extend(
         f"{HIDDEN}: no topic can match {pattern}. It is not a regular expression: * is any text, and ? one character"
@@ -105,7 +87,7 @@ def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] 
     )
     if reader.mistakes:
         raise SettingsError(reader.mistakes)
-    return settings
+    return replace(settings, login_check=min(settings.login_check, _LONGEST_LOGIN_CHECK))
 
 
 def _has_kafka_login(reader: web.Reader, given: Mapping[str, str], named: Sequence[ClusterSettings]) -> bool:
@@ -131,10 +113,10 @@ def _clusters(given: Mapping[str, str], named: Sequence[ClusterSettings], name: 
 def _cluster_of_file(given: Mapping[str, str]) -> ClusterSettings:
     if not given.get(BOOTSTRAP):
         raise ValueError(f"{BOOTSTRAP} is required and is not set")
-    security = security_settings(Path("kafka"), _below("kafka.", given))
+    security = security_settings(Path("kafka"), with_prefix(given, "kafka."))
     registry: dict[str, Any] | None = None
     if given.get(_REGISTRY):
-        tls = security_settings(Path("schema.registry"), _below("schema.registry.", given))
+        tls = security_settings(Path("schema.registry"), with_prefix(given, "schema.registry."))
         registry = {"url": given[_REGISTRY], **tls}
         if given.get(_SOURCE) == "SASL_INHERIT":
             registry["basic_auth_user_info"] = (
@@ -152,16 +134,12 @@ def _cluster_of_file(given: Mapping[str, str]) -> ClusterSettings:
 def _service(name: str, given: Mapping[str, str]) -> dict[str, Any] | None:
     if not given.get(f"{name}.url"):
         return None
-    return {"url": given[f"{name}.url"], "tls": security_settings(Path(name), _below(f"{name}.", given))}
+    return {"url": given[f"{name}.url"], "tls": security_settings(Path(name), with_prefix(given, f"{name}."))}
 
 
 def _with_users_file(cluster: ClusterSettings) -> ClusterSettings:
     """The commands that the pages show need a file with the user's own settings."""
     return replace(cluster, options=("--bootstrap", cluster.bootstrap, "--command-config", "client.properties"))
-
-
-def _below(prefix: str, given: Mapping[str, str]) -> dict[str, str]:
-    return {name.removeprefix(prefix): value for name, value in given.items() if name.startswith(prefix)}
 
 
 def _checked(cluster: ClusterSettings, *, login: bool) -> ClusterSettings:

@@ -5,14 +5,19 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
+from barnabas.console.oidc.settings import OidcSettings
 from barnabas.net.addresses import host_of, is_loopback
+from barnabas.service.settings import setting
 from barnabas.service.web.settings import WebSettings
 
 if TYPE_CHECKING:
-    from barnabas.console.oidc.settings import OidcSettings
     from barnabas.service.access.users_file import User
+
+_OWN: Final = "barnabas.console."
+READ_ONLY: Final = f"{_OWN}read.only"
+HIDDEN: Final = f"{_OWN}hidden.records"
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,23 +51,18 @@ class ConsoleSettings:
     web: WebSettings = field(default_factory=WebSettings)
     login: bool = False
     """Whether users log in: with their own Kafka credentials, or as one of a cluster's `users`."""
-    read_only: bool = False
-    hidden_records: tuple[str, ...] = ()
-    """The topics whose records nobody sees. `*` stands for any text."""
-    session_idle: float = 3600.0
-    session_lifetime: float = 12 * 3600.0
-    login_check: float = 5.0
-    """How often a user's password is tried again, to notice that it was revoked."""
-    max_users: int = 50
-    """The most pairs of a user and a cluster at a time. Each has its own connections and its own sweep."""
-    max_jobs: int = 8
-    """The most running jobs of a user."""
-    max_streams: int = 32
-    """The most live tails of a user."""
-    max_batch_bytes: int = 16 * 1024 * 1024
-    """A compressed batch of records that expands to more is not shown."""
-    max_decoded_bytes: int = 2 * 1024 * 1024
-    """A larger key or value is shown as text or hex, and is not decoded."""
+    read_only: bool = setting("Refuses all changes.", name=READ_ONLY, default=False)
+    hidden_records: tuple[str, ...] = setting("The topics whose records nobody sees.", name=HIDDEN, default=())
+    session_idle: float = setting("Ends an idle session.", name=f"{_OWN}session.idle.ms", default=3600.0, minimum=1000)
+    session_lifetime: float = setting("Ends any session.", name=f"{_OWN}session.max.ms", default=43200.0, minimum=1000)
+    login_check: float = setting(
+        "Between tries of a password.", name=f"{_OWN}login.check.ms", default=5.0, minimum=1000
+    )
+    max_users: int = setting("Pairs of a user and a cluster.", name=f"{_OWN}max.users", default=50, minimum=1)
+    max_jobs: int = setting("Running jobs of a user.", name=f"{_OWN}max.jobs", default=8, minimum=1)
+    max_streams: int = setting("Live tails of a user.", name=f"{_OWN}max.streams", default=32, minimum=1)
+    max_batch_bytes: int = setting("After decompression.", name=f"{_OWN}max.batch.bytes", default=16 << 20, minimum=1)
+    max_decoded_bytes: int = setting("Of a key or value.", name=f"{_OWN}max.decoded.bytes", default=2 << 20, minimum=1)
     oidc: OidcSettings | None = None
 
 

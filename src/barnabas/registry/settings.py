@@ -36,8 +36,7 @@ class RegistrySettings:
     topic: str = setting("Where the schemas are kept.", name=f"{STORE}topic", default="_schemas")
     replication_factor: int = 3
     """Reduced if the cluster has fewer brokers. -1 is the brokers' default, which is never reduced."""
-    timeout: float = 30.0
-    """How long a client waits for a change."""
+    timeout: float = setting("How long a change may take.", name=f"{STORE}timeout.ms", default=30.0, minimum=1)
     group: str = setting(
         "The transactional id of all nodes.", name="schema.registry.group.id", default="schema-registry"
     )
@@ -70,7 +69,6 @@ _DEFAULTS: Final[Mapping[str, str]] = {
     "listeners": "http://0.0.0.0:8081",
     f"{STORE}bootstrap.servers": "",
     f"{STORE}topic.replication.factor": "3",
-    f"{STORE}timeout.ms": "30000",
     "schema.compatibility.level": "backward",
     "barnabas.http.users.file": "",
     "access.control.allow.methods": "GET,POST,HEAD",
@@ -116,7 +114,6 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
         bootstrap,
         listener.netloc,
         replication_factor=-1 if reader.text(replicas) == "-1" else reader.number(replicas),
-        timeout=reader.number(f"{STORE}timeout.ms") / 1000,
         level=level,
         users_file=users_file,
         encrypts=listener.scheme == "https",

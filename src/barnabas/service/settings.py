@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import MISSING, dataclass
 from functools import cache
@@ -204,14 +204,15 @@ def parse(kind: Kind, text: str) -> Any:
     return list(filter(None, value)) if isinstance(value, list) else value
 
 
-def defaults_of(settings: type) -> dict[str, str]:
-    """For the fields of a dataclass that `setting` declares."""
-    return {each.name: each.default_text or "" for each in _declared(settings)}
+def defaults_of(*classes: type) -> dict[str, str]:
+    return {each.name: each.default_text or "" for settings in classes for each in declared_in(settings)}
 
 
-def _declared(settings: type) -> list[Definition]:
+def declared_in(settings: type) -> list[Definition]:
+    """The fields of a dataclass that `setting` declares. A float is in seconds, and its setting in milliseconds."""
     hints = get_type_hints(settings)
-    return [_definition(field, hints[field.name]) for field in dataclasses.fields(settings) if field.metadata]
+    found = [_definition(field, hints[field.name]) for field in dataclasses.fields(settings) if field.metadata]
+    return [dataclasses.replace(it, default=round(it.default * 1000)) if it.kind == "float" else it for it in found]
 
 
 class Reader:
@@ -230,13 +231,15 @@ class Reader:
 
     def declared(self, settings: type) -> dict[str, Any]:
         """The arguments for the fields of a dataclass that `setting` declares."""
-        others: dict[Kind, Callable[[str], object]] = {"string": self.text, "list": self.texts, "boolean": self.flag}
-        return {
-            each.attribute: self.number(each.name, int(each.minimum or 0))
-            if each.kind == "int"
-            else others[each.kind](each.name)
-            for each in _declared(settings)
-        }
+        return {each.attribute: self._value(each) for each in declared_in(settings)}
+
+    def _value(self, wanted: Definition) -> object:
+        if wanted.default is None and not self.text(wanted.name):
+            return None
+        if wanted.kind in ("int", "float"):
+            number = self.number(wanted.name, int(wanted.minimum or 0))
+            return number if wanted.kind == "int" else number / 1000
+        return {"string": self.text, "list": self.texts, "boolean": self.flag}[wanted.kind](wanted.name)
 
     def flag(self, name: str) -> bool:
         with suppress(ValueError):

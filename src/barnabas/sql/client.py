@@ -8,19 +8,17 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager, closing, contextmanager
 from typing import Any, Final, Protocol
 
 import msgspec
 import trio
 
-from barnabas.client.errors import AuthenticationFailed, ClientError, TimedOut
-from barnabas.client.network.http_endpoint import HttpEndpoint
-from barnabas.client.security import SecuritySettings
+from barnabas.client.errors import AuthenticationFailed, ClientError
+from barnabas.client.network.http_endpoint import ServiceClient
 from barnabas.net.http.client import Download, download
 from barnabas.net.http.conversation import Request
-from barnabas.net.transport import TlsError
 
 Entity = dict[str, Any]
 DEFAULT_URL: Final = "http://127.0.0.1:8088"
@@ -100,25 +98,9 @@ decode_values: Final = msgspec.json.Decoder(float_hook=_digits).decode
 _decode_line: Final = msgspec.json.Decoder(_Line, float_hook=_digits).decode
 
 
-class SqlClient:
-    """Each call has a connection of its own, and raises ClientError."""
-
-    def __init__(
-        self,
-        url: str = DEFAULT_URL,
-        *,
-        login: str | None = None,
-        token: str | Callable[[], str] | None = None,
-        tls: SecuritySettings | None = None,
-        timeout: float = 120.0,
-    ) -> None:
-        """`login` is `user:password`, and may also be part of the URL. `tls` has `ssl_` settings for https."""
-        self._api: Final = HttpEndpoint(
-            url, login, tls, f"the address of an SQL server looks like {DEFAULT_URL}", token
-        )
-        self.url: Final = self._api.url
-        """Without the login."""
-        self._timeout: Final = timeout
+class SqlClient(ServiceClient):
+    _SERVER, _UNREACHABLE = "SQL server", NoSqlServerAvailable
+    _HINT = f"the address of an SQL server looks like {DEFAULT_URL}"
 
     async def execute(
         self, text: str, properties: Mapping[str, str] | None = None, variables: Mapping[str, str] | None = None
@@ -172,13 +154,8 @@ class SqlClient:
     @contextmanager
     def _explained(self) -> Iterator[None]:
         try:
-            yield
-        except TlsError as error:
-            raise AuthenticationFailed(f"the SQL server at {self.url}: {error}") from None
-        except OSError as error:
-            raise NoSqlServerAvailable(f"no SQL server answers at {self.url}: {error.strerror or error}") from None
-        except trio.TooSlowError:
-            raise TimedOut(f"the SQL server at {self.url} has not answered within {self._timeout:g} s") from None
+            with self._reaching():
+                yield
         except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
             raise SqlRefused(502, f"{self.url} does not answer as an SQL server does: {error}") from None
 

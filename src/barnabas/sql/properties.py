@@ -59,11 +59,11 @@ class ServerSettings:
 
 
 def _has(name: str) -> bool:
-    listed = (*rest.SETTINGS, *CONNECTIONS, *REFUSED, *ALWAYS, f"ksql.streams.{_BOOTSTRAP}")
+    listed = (*rest.DEFAULTS, *CONNECTIONS, *REFUSED, *ALWAYS, f"ksql.streams.{_BOOTSTRAP}")
     return name in listed or name.startswith(_PREFIXES) or engine.full_name(name) in engine.SETTINGS
 
 
-VOCABULARY: Final = Vocabulary("sql", [*engine.SETTINGS, *rest.SETTINGS, *CONNECTIONS], _has)
+VOCABULARY: Final = Vocabulary("sql", [*engine.SETTINGS, *rest.DEFAULTS, *CONNECTIONS], _has)
 
 
 def read_settings(given: Mapping[str, str], security: SecuritySettings | None = None) -> ServerSettings:
@@ -83,7 +83,7 @@ def read_settings(given: Mapping[str, str], security: SecuritySettings | None = 
 
 
 def _mistake(name: str, value: str) -> str:
-    if name in rest.SETTINGS or name in CONNECTIONS or name.startswith(_PREFIXES):
+    if name in rest.DEFAULTS or name in CONNECTIONS or name.startswith(_PREFIXES):
         return ""
     if name in REFUSED:
         return f"{name}: {REFUSED[name]}"

@@ -2,12 +2,14 @@
 
 import pytest
 
+from barnabas.connect.properties import read_settings as read_connect
 from barnabas.connect.rest import settings as connect
 from barnabas.connect.runtime.settings import WorkerSettings
 from barnabas.console import properties as console
 from barnabas.registry import settings as registry
 from barnabas.runtime.settings.settings import SettingsError
 from barnabas.sql.engine.settings import Properties
+from barnabas.sql.properties import read_settings as read_sql
 from barnabas.sql.rest import settings as sql
 
 BROKERS = {"bootstrap.servers": "127.0.0.1:1"}
@@ -62,3 +64,22 @@ def test_auto_is_refused_where_only_certificates_log_in(service, tmp_path):
         listener(service, "users.file", "", given)
     (tmp_path / "users").write_text("anna: secret")
     listener(service, "users.file", str(tmp_path / "users"), given)
+
+
+def whole(service, given):
+    if service is registry:
+        return registry.read_settings(given | {"kafkastore.bootstrap.servers": "127.0.0.1:1"})
+    if service is console:
+        return console.read_settings(given | {"kafka.bootstrap.servers": "127.0.0.1:1"})
+    return (read_sql(given) if service is sql else read_connect(given | BROKERS, standalone=True)).rest
+
+
+@pytest.mark.parametrize("service", [registry, connect, sql])
+def test_methods(service):
+    assert whole(service, {"access.control.allow.methods": "get, Put"}).methods == ("GET", "PUT")
+
+
+@pytest.mark.parametrize("service", [registry, connect, sql, console])
+def test_unknown_names(service):
+    with pytest.raises((ValueError, SettingsError), match="listners is not a known setting; did you mean listeners"):
+        whole(service, {"listners": ""})

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from importlib.util import find_spec
 from typing import Final
 from urllib.parse import parse_qsl, urlsplit
@@ -12,32 +12,26 @@ from urllib.parse import parse_qsl, urlsplit
 from barnabas.client.tls.properties import context_of_properties
 from barnabas.client.tls.settings import TlsMistake
 from barnabas.net.addresses import is_loopback
+from barnabas.service.settings import setting
 from barnabas.service.web.settings import Reader
 
 _PREFIX: Final = "barnabas.console.oidc."
 ISSUER: Final = f"{_PREFIX}issuer"
 TLS: Final = f"{_PREFIX}ssl."
-DEFAULTS: Final[Mapping[str, str]] = {
-    ISSUER: "",
-    f"{_PREFIX}client.id": "",
-    f"{_PREFIX}client.secret": "",
-    f"{_PREFIX}scope": "openid",
-    f"{_PREFIX}parameters": "",
-    f"{_PREFIX}refresh.ms": "10000",
-}
 _PARAMETERS: Final = ("audience", "resource", "prompt")
 """Not `max_age` or `acr_values`: a browser can remove them, and the console does not check their claims."""
 
 
 @dataclass(frozen=True, slots=True)
 class OidcSettings:
-    issuer: str
-    client_id: str
-    client_secret: str = field(repr=False)
-    scope: str
-    parameters: Mapping[str, str]
-    refresh_seconds: float
     tls: ssl.SSLContext
+    parameters: Mapping[str, str]
+    issuer: str = setting("The provider's address.", name=ISSUER, default="")
+    client_id: str = setting("The console's name there.", name=f"{_PREFIX}client.id", default="")
+    client_secret: str = setting("Its password.", name=f"{_PREFIX}client.secret", default="", secret=True)
+    scope: str = setting("With spaces between the scopes.", name=f"{_PREFIX}scope", default="openid")
+    query: str = setting("The parameters, as in a URL.", name=f"{_PREFIX}parameters", default="")
+    refresh_seconds: float = setting("Between renewals.", name=f"{_PREFIX}refresh.ms", default=10.0, minimum=1000)
 
 
 def is_protected(url: str) -> bool:
@@ -70,11 +64,10 @@ def read_oidc(reader: Reader, given: Mapping[str, str], *, has_kafka_login: bool
     parameters = parse_qsl(own.get("parameters", ""), keep_blank_values=True)
     if len({name for name, value in parameters if value and name in _PARAMETERS}) < len(parameters):
         mistakes.append(f"{_PREFIX}parameters: give NAME=VALUE&..., at most once for each of {', '.join(_PARAMETERS)}")
-    seconds = reader.number(f"{_PREFIX}refresh.ms", 1000) / 1000
+    declared = reader.declared(OidcSettings)
     try:
         tls = context_of_properties(own)
     except TlsMistake as error:
         mistakes.append(f"{_PREFIX}{error.setting}: {error.reason}")
         return None
-    client = own.get("client.id", ""), own.get("client.secret", "")
-    return OidcSettings(issuer, *client, scope, dict(parameters), seconds, tls)
+    return OidcSettings(tls, dict(parameters), **declared)

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 from barnabas.net.addresses import is_loopback, parse_host_port
 from barnabas.service.settings import Reader as Reader
-from barnabas.service.settings import defaults_of, setting
+from barnabas.service.settings import setting
 
 OPEN: Final = "barnabas.http.allow.anonymous"
 HOSTS: Final = "barnabas.http.allowed.hosts"
@@ -26,7 +26,7 @@ class WebSettings:
     allows_anonymous: bool = setting("Lets other machines connect without a login.", name=OPEN, default=False)
     allowed_hosts: tuple[str, ...] = setting("More names for the Host header, or `*`.", name=HOSTS, default=())
     public_url: str = setting("Where a reverse proxy offers the application.", name=PUBLIC_URL, default="")
-    max_connections: int = setting("More are closed.", name="barnabas.http.max.connections", default=1000, minimum=1)
+    max_connections: int = setting("The most at once.", name="barnabas.http.max.connections", default=1000, minimum=1)
     max_request_bytes: int = setting(
         "The largest request.", name="barnabas.http.max.request.bytes", default=32 << 20, minimum=1
     )
@@ -63,12 +63,8 @@ class WebSettings:
             )
 
 
-DEFAULTS: Final = defaults_of(WebSettings)
-"""The settings besides `listeners`, whose default is the service's own."""
-
-
 def read_web_settings(reader: Reader) -> WebSettings:
-    """The reader must have `listeners`, and all names in `DEFAULTS`. It gets the mistakes."""
+    """The reader must have `listeners`, and the defaults of `WebSettings`. It gets the mistakes."""
     scheme, _, address = reader.text("listeners").lower().rpartition("://")
     try:
         host, port = parse_host_port(address.rstrip("/"))
