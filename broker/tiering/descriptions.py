@@ -49,11 +49,6 @@ class Descriptions:
             if topic_id in self._locks:
                 self._written[topic_id] = wanted
 
-    async def exists(self, topic_id: bytes) -> bool:
-        """Whether the bucket has a description of the topic. Raises BucketError."""
-        _, version = await self._read(self._name(topic_id))
-        return version is not None
-
     def _name(self, topic_id: bytes) -> str:
         return f"{topic_folder(self._cluster_id, topic_id)}/{TOPIC}"
 

@@ -31,7 +31,8 @@ def known_bucket(partition: Partition, image: MetadataImage) -> UsedBucket:
 def check_head(remote: RemoteLog, head: Head, known: UsedBucket) -> None:
     """Raises WrongBucket if the head is missing, or if neither it nor the log has the last uploaded record."""
     partition, url, uploaded = remote.partition, remote.bucket.url, known.uploaded
-    if known.url and not head.sequence and (partition.awaits_bucket or known.url != url):
+    is_missing = not head.sequence or (known.url != url and uploaded.end > 0 and _is_unused(head))
+    if known.url and is_missing and (partition.awaits_bucket or known.url != url):
         raise WrongBucket(
             f"the partition has records in {known.url}, but {url} has no {remote.name_of(HEAD)}: bring back the objects"
             " or the earlier URL, or give the records up by turning the topic's tiering off"
@@ -56,15 +57,29 @@ def is_all_reported(partition: Partition, image: MetadataImage) -> bool:
     return image.features.has_release(Release.FOURTH) and known_bucket(partition, image).uploaded != UNKNOWN_UPLOADS
 
 
-def may_lack_unreported(partition: Partition, image: MetadataImage) -> bool:
-    """Whether a waiting leader may have lost records that an earlier release has uploaded without reporting them."""
+def may_lack_unreported(partition: Partition, head: Head, image: MetadataImage) -> bool:
+    """Whether a waiting leader may have lost records that an earlier release has uploaded to another bucket.
+
+    An unused head shows only that a leader has had this bucket before. That is enough for a log without signs of loss.
+    """
     log, state = partition.log, image.topics.partition(*partition.key)
-    if state is None or not partition.awaits_bucket or is_all_reported(partition, image):
+    if state is None or state.bucket or not partition.awaits_bucket or is_all_reported(partition, image):
         return False
-    if log.has_remote_part or log.log_end_offset == log.short_end:
-        return True
     is_unclean = state.leader_recovery_state == LeaderRecoveryState.RECOVERING
-    return not log.log_end_offset and (is_unclean or len(state.replicas) == 1)
+    is_emptied = not log.log_end_offset and (is_unclean or len(state.replicas) == 1)
+    if is_emptied or log.has_remote_part or log.log_end_offset == log.short_end:
+        return _is_unused(head)
+    return is_unclean and not head.sequence
+
+
+def needs_unused_head(partition: Partition, image: MetadataImage) -> bool:
+    """Whether the next leader would need one to go on after a crash. See `may_lack_unreported`."""
+    is_known = image.features.has_release(Release.FOURTH) or known_bucket(partition, image).url
+    return partition.log.config.remote_storage_enable and not is_known
+
+
+def _is_unused(head: Head) -> bool:
+    return not (head.log.end or head.announced)
 
 
 def bucket_to_report(remote: RemoteLog, known: UsedBucket) -> UsedBucket:
@@ -72,7 +87,7 @@ def bucket_to_report(remote: RemoteLog, known: UsedBucket) -> UsedBucket:
     partition, head, log = remote.partition, remote.head, remote.partition.log
     if gives_up_remote_records(log.config):
         return UsedBucket()
-    if head is None or not head.sequence:
+    if head is None or not head.sequence or (_is_unused(head) and not known.url):
         has_none = (head is not None or not log.log_end_offset) and not (partition.awaits_bucket or log.has_remote_part)
         return UsedBucket() if has_none and not known.url else known
     is_fitted = head.leader_epoch == partition.leader_epoch and head.log.end >= log.local_start_offset

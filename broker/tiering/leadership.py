@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import trio
 
+from barnabas.broker.reconfiguration import EARLIER_BUCKET
 from barnabas.broker.tiering.continuing import Continuation
 from barnabas.broker.tiering.known_bucket import (
     WrongBucket,
@@ -20,6 +21,7 @@ from barnabas.broker.tiering.known_bucket import (
     check_head,
     known_bucket,
     may_lack_unreported,
+    needs_unused_head,
 )
 from barnabas.broker.tiering.later_epochs import Fenced, ask_for_later_epoch
 from barnabas.broker.tiering.local_retention import (
@@ -155,9 +157,9 @@ class Leadership:
             if plan.start > partition.log.log_start_offset:
                 return await self._move_start(plan.start)
             writing = await self._next_writing(plan.head)
-            if writing is not None or head.sequence:
-                await resources.descriptions.write(partition.topic_id)
             changed = plan.head if writing is None else decisions.with_announced(plan.head, writing.keys)
+            if head.sequence or self._must_swap(head, changed):
+                await resources.descriptions.write(partition.topic_id)
             if self._must_swap(head, changed):
                 head, is_fresh = await self._swap(head, changed), True
             elif not head.sequence and partition.log.config.remote_storage_enable:
@@ -230,22 +232,20 @@ class Leadership:
             raise Fenced(self._remote.folder, head.leader_epoch, self.epoch)
         if partition.log.config.remote_storage_enable:
             check_head(self._remote, head, known)
-            if not head.sequence and may_lack_unreported(partition, self._resources.context.image()):
-                await self._check_topic()
+            self._check_unreported(head)
             head = await Continuation(self._resources, self._remote, self._check).run(head, known.url)
         self._complete_epochs(head)
         self.stop_waiting()
         self.report_bucket()
         return head
 
-    async def _check_topic(self) -> None:
-        """Every release describes a topic in the bucket before its first upload."""
-        is_described = await self._resources.descriptions.exists(self._partition.topic_id)
-        self._check()
-        if not is_described:
+    def _check_unreported(self, head: Head) -> None:
+        url, resources = self._remote.bucket.url, self._resources
+        if url != resources.earlier_url and may_lack_unreported(self._partition, head, resources.context.image()):
             raise WrongBucket(
-                f"{self._remote.bucket.url} has nothing of this topic, and the earlier release did not record where it"
-                " uploaded: correct the URL, or if it is right, turn the topic's tiering off and on"
+                f"{url} has no records of this partition, and the earlier release did not record where it uploaded:"
+                f" correct the URL, or if it is right, run `barnabas config alter broker default --set"
+                f" {EARLIER_BUCKET}={url}`"
             )
 
     def _complete_epochs(self, head: Head) -> None:
@@ -278,9 +278,9 @@ class Leadership:
         return Plan(start, decisions.trimmed(head, pages))
 
     def _must_swap(self, head: Head, changed: Head) -> bool:
-        """The first swap claims the head. A partition that has never uploaded anything needs none."""
+        """The first swap claims the head. Most partitions need none before their first upload."""
         if not head.sequence:
-            return bool(changed.announced)
+            return bool(changed.announced) or needs_unused_head(self._partition, self._resources.context.image())
         return changed != head or head.leader_epoch != self.epoch
 
     async def _swap(self, head: Head, changed: Head) -> Head:

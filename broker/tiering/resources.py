@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 import trio
 
 from barnabas.broker.fetch.replication_throttle import Throttle
-from barnabas.broker.reconfiguration import REMOTE_COPIERS, REMOTE_COPY_RATE, named
+from barnabas.broker.reconfiguration import EARLIER_BUCKET, REMOTE_COPIERS, REMOTE_COPY_RATE, named
 from barnabas.broker.tiering.descriptions import Descriptions
 from barnabas.broker.tiering.statistics import TopicCounters
 from barnabas.runtime.logging import get_logger
@@ -60,7 +60,9 @@ class Resources:
         self._failing: dict[object, None] = {}
         self._limit_uploads(context.settings.int(REMOTE_COPIERS))
         self._throttle.configure(context.settings.int(REMOTE_COPY_RATE))
+        self.earlier_url = context.settings.optional_str(EARLIER_BUCKET)
         changeable = context.changeable
+        changeable.add(named(EARLIER_BUCKET), lambda new: partial(self._confirm, new.optional_str(EARLIER_BUCKET)))
         changeable.add(named(REMOTE_COPIERS), lambda new: partial(self._limit_uploads, new.int(REMOTE_COPIERS)))
         changeable.add(
             named(REMOTE_COPY_RATE), lambda new: partial(self._throttle.configure, new.int(REMOTE_COPY_RATE))
@@ -70,6 +72,9 @@ class Resources:
     def peers(self) -> PeerChannels:
         """For the rare questions to other replicas."""
         return self.context.channels_to_brokers("tiers")
+
+    def _confirm(self, url: str | None) -> None:
+        self.earlier_url = url
 
     def _limit_uploads(self, count: int) -> None:
         self._uploads.total_tokens = min(count, _MOST_UPLOADS)

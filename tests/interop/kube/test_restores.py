@@ -58,7 +58,7 @@ def test_a_copy_runs_beside_its_original(shop: Shop) -> None:
 
     def is_held_back() -> bool:
         logs = [pod.log for pod in shop.nodes() if pod.namespace == "drill" and pod.log.exists()]
-        return sum("only-in-its-own-namespace/drill" in log.read_text() for log in logs) == 3
+        return sum("this pod was restored" in log.read_text() for log in logs) == 3
 
     eventually(is_held_back, "the restored pods fail", 0.5)
     plane.request("POST", path_of("kafkas", "", "drill"), restored(plane.list("kafkas")[0], "drill"))

@@ -48,6 +48,7 @@ NODE: Final = ObjectType("v1", "Node", "nodes", namespaced=False)
 POD: Final = ObjectType("v1", "Pod", "pods")
 SECRET: Final = ObjectType("v1", "Secret", "secrets")
 SERVICE: Final = ObjectType("v1", "Service", "services")
+SERVICE_ACCOUNT: Final = ObjectType("v1", "ServiceAccount", "serviceaccounts")
 VOLUME_CLAIM: Final = ObjectType("v1", "PersistentVolumeClaim", "persistentvolumeclaims")
 
 

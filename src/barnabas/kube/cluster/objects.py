@@ -26,7 +26,7 @@ from barnabas.kube.api.objects import (
 from barnabas.kube.certificates import keeper
 from barnabas.kube.certificates.authority import Unusable
 from barnabas.kube.certificates.plan import Progress, Wanted
-from barnabas.kube.cluster import listeners, names, pods, volumes
+from barnabas.kube.cluster import listeners, names, pods, tie, volumes
 from barnabas.kube.cluster.facts import Pod, State
 from barnabas.kube.cluster.listeners import Addresses
 from barnabas.kube.cluster.members import CONTROLLER, Member
@@ -66,7 +66,9 @@ class ClusterObjects:
         for member in self._members:
             await self._keep_claims(member)
             if member.id in live:
-                await self._place(member, live[member.id])
+                await self._place(member, pod := live[member.id])
+                if pods.state_of(pod) == "waiting" and await tie.is_held(self._api, layout.namespace, pod):
+                    await self._api.delete(POD, *key_of(pod), uid=pod["metadata"]["uid"])
         await self._keep_certificates(live)
         for member in self._members:
             # An outdated pod keeps its file, so that a crash does not bring new settings out of turn.
@@ -101,7 +103,11 @@ class ClusterObjects:
             await self._delete_own(member, CONFIG_MAP)
         else:
             await self._api.apply(pods.config_map(self.addresses, member))
-        await self._api.create(pods.pod(self.addresses, member))
+        await self._api.create(await self.new_pod(member))
+
+    async def new_pod(self, member: Member) -> Object:
+        """The tie is outside the revision, so no running node restarts for it."""
+        return await tie.tied(self._api, self._layout.namespace, pods.pod(self.addresses, member))
 
     async def stop(self, member: Member, pod: Pod) -> None:
         await self._api.delete(POD, self._layout.namespace, self._layout.pod_name(member), uid=pod.uid)

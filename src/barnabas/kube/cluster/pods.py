@@ -82,7 +82,6 @@ def pod(addresses: Addresses, member: Member) -> Object:
     ]
     revision = hashlib.sha256(msgspec.json.encode(form, order="deterministic")).hexdigest()[:16]
     made["metadata"]["annotations"][names.REVISION] = revision
-    template.tie(formatter, layout.namespace, "settings", _FILE)  # outside the revision, so that no node restarts
     return {
         "apiVersion": "v1",
         "kind": "Pod",
@@ -169,14 +168,14 @@ def observed(live: Object, wanted: Object, claims: Iterable[Object], now: float,
     roles = frozenset(role for role in (BROKER, CONTROLLER) if names.role_label(role) in labels_of(live))
     unready = now - seconds_of(_condition(live, "Ready").get("lastTransitionTime") or created)
     is_new = max(unready, 0) < dns_seconds
-    return Pod(live["metadata"]["uid"], _state(live), roles, outdated, unready, _trouble(live, now), is_new)
+    return Pod(live["metadata"]["uid"], state_of(live), roles, outdated, unready, _trouble(live, now), is_new)
 
 
 def _condition(item: Object, type: str) -> Object:
     return next((each for each in item.get("status", {}).get("conditions") or () if each["type"] == type), {})
 
 
-def _state(live: Object) -> Any:
+def state_of(live: Object) -> Any:
     status = live.get("status", {})
     if "deletionTimestamp" in live["metadata"]:
         return "stopping"

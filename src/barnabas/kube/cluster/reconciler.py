@@ -11,7 +11,7 @@ from barnabas.client.errors import BrokerError, ClientError
 from barnabas.kube.api import objects as types
 from barnabas.kube.api.errors import ApiError, NotOurs
 from barnabas.kube.api.objects import Object, cluster_of, key_of
-from barnabas.kube.cluster import access, actions, checks, names, pods, safety, settings
+from barnabas.kube.cluster import access, actions, checks, names, safety, settings, tie
 from barnabas.kube.cluster.core import decide
 from barnabas.kube.cluster.facts import State
 from barnabas.kube.cluster.members import BROKER, CONTROLLER
@@ -45,6 +45,7 @@ class KafkaReconciler(Reconciler[KafkaSpec, KafkaStatus]):
         types.NETWORK_POLICY: (*APPLY, "list", "delete"),
         types.DISRUPTION_BUDGET: APPLY,
         types.NODE: ("get",),
+        **tie.PERMISSIONS,
     }
     interval = 30.0
 
@@ -173,7 +174,7 @@ class _Look:
                 await self._objects.start(member)
             case Action.RESTART if state.pods[step.node].state == "ready":
                 # Policies and the operator's own image can change while the spec does not.
-                await try_pod(self._context.api, pods.pod(self._objects.addresses, member))
+                await try_pod(self._context.api, await self._objects.new_pod(member))
                 await self._leave_out_of_budget(step.node, *store.record.recovering)
                 await self._objects.stop(member, state.pods[step.node])
             case Action.CLEAR | Action.RESTART | Action.STOP:

@@ -8,7 +8,6 @@ from msgspec import Meta, field, to_builtins
 from barnabas.kube.api.objects import Object
 from barnabas.kube.runtime.kinds import Spec
 
-_TIED_PATH: Final = "/etc/barnabas/only-in-its-own-namespace"
 PROGRAM: Final = "/opt/barnabas/bin/barnabas"
 _USER: Final = 1000
 
@@ -65,13 +64,6 @@ def container(own: Object, template: ContainerTemplate | None = None) -> Object:
         "volumeMounts": [*own.get("volumeMounts", ()), *template.volume_mounts],
         "securityContext": locked if template.security_context is None else template.security_context,
     }
-
-
-def tie(container: Object, namespace: str, volume: str, file: str) -> None:
-    """A restored pod starts without the operator. In another namespace it finds no settings, whatever its image."""
-    container["env"].append({"name": "OWN_NAMESPACE", "valueFrom": {"fieldRef": {"fieldPath": "metadata.namespace"}}})
-    container["volumeMounts"].append({"name": volume, "mountPath": f"{_TIED_PATH}/{namespace}", "readOnly": True})
-    container["command"][-1] = f"{_TIED_PATH}/$(OWN_NAMESPACE)/{file}"
 
 
 def pod(

@@ -16,6 +16,7 @@ from barnabas.kube.api.objects import (
     has_labels,
     key_of,
 )
+from barnabas.kube.cluster import tie
 from barnabas.kube.cluster.names import NAMESPACE, RESTORE_PAGE
 from barnabas.kube.cluster.spec import KAFKA
 from barnabas.kube.connect import groups, tls
@@ -81,7 +82,7 @@ def _beside(context: Context, kafka: Object) -> list[Key]:
 class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
     kind = CONNECT
     watches = (*(Watch(each, by_owner) for each in workloads.TYPES), Watch(KAFKA.type, _beside))
-    permissions: ClassVar = {**dict.fromkeys(workloads.TYPES, APPLY), VOLUME_CLAIM: ("get",)}
+    permissions: ClassVar = {**dict.fromkeys(workloads.TYPES, APPLY), **tie.PERMISSIONS, VOLUME_CLAIM: ("get",)}
     interval = 30
 
     async def reconcile(self, resource: Connect) -> Outcome[ConnectStatus]:

@@ -7,7 +7,7 @@ from secrets import token_hex
 from typing import Any, Final
 
 from barnabas.kube.api.objects import DEPLOYMENT, GROUP, SECRET, SERVICE, Object
-from barnabas.kube.cluster import template
+from barnabas.kube.cluster import template, tie
 from barnabas.kube.cluster.names import HTTP_PORT, NAMESPACE
 from barnabas.kube.entities.secrets import Secrets, texts_in
 from barnabas.kube.entities.settings import properties_text
@@ -64,9 +64,7 @@ def objects_of(workload: Workload, owner: Resource[Any, Any]) -> tuple[Object, O
         {"name": "barnabas-settings", "secret": {"secretName": secret_name(workload.name), "defaultMode": 0o440}},
         {"name": "barnabas-scratch", "emptyDir": {}},
     ]
-    container = _container(workload)
-    template.tie(container, owner.namespace, "barnabas-settings", _SETTINGS)
-    pod = template.pod(labels, [container], volumes, workload.pod)
+    pod = template.pod(labels, [_container(workload)], volumes, workload.pod)
     content = repr([sorted(each.items()) for each in (workload.entries, *workload.other_secrets)])
     digest = hmac.new(workload.password.encode(), content.encode(), "sha256").hexdigest()[:16]
     pod["metadata"]["annotations"][f"{GROUP}/settings"] = digest
@@ -91,6 +89,7 @@ def objects_of(workload: Workload, owner: Resource[Any, Any]) -> tuple[Object, O
 async def keep_workload(context: Context, owner: Resource[Any, Any], workload: Workload) -> str | None:
     """Returns what it still waits for."""
     service, deployment = objects_of(workload, owner)
+    deployment["spec"]["template"] = await tie.tied(context.api, owner.namespace, deployment["spec"]["template"])
     await Secrets(context, owner).write(
         secret_name(workload.name), workload.entries, annotations={NAMESPACE: owner.namespace}
     )

@@ -8,6 +8,7 @@ from barnabas.kube.api.errors import ApiError, NotOurs
 from barnabas.kube.api.objects import CLUSTER_LABEL, DEPLOYMENT, SECRET, SERVICE, Object, key_of, type_of
 from barnabas.kube.certificates.authority import Leaf
 from barnabas.kube.certificates.names import CLUSTER
+from barnabas.kube.cluster import tie
 from barnabas.kube.cluster.service_spec import Console, SchemaRegistry, Service
 from barnabas.kube.cluster.spec import Kafka
 from barnabas.kube.entities import clusters, workloads
@@ -22,7 +23,7 @@ from barnabas.kube.services.programs import Peer, Site
 from barnabas.kube.users.spec import USER
 from barnabas.operations.declared.user_plans import MECHANISM
 
-PERMISSIONS: Final = dict.fromkeys((*workloads.TYPES, USER.type), (*APPLY, "delete"))
+PERMISSIONS: Final = dict.fromkeys((*workloads.TYPES, USER.type), (*APPLY, "delete")) | tie.PERMISSIONS
 WATCHES: Final = (Watch(DEPLOYMENT, by_owner), Watch(USER.type, by_owner))
 _PASSWORDS: Final = "scram-sha-512"
 

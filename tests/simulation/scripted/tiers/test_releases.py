@@ -3,7 +3,7 @@
 import pytest
 import trio
 
-from barnabas.client.admin import TOPIC, Admin
+from barnabas.client.admin import BROKER, TOPIC, Admin
 from barnabas.operations.features import upgrade_features
 from tests.simulation.mirror.sites import PATIENCE, Site
 from tests.simulation.mirror.test_copies import PLACE, trim, values, write
@@ -11,10 +11,11 @@ from tests.simulation.mirror.test_short_logs import ALL, complaint, segments_in_
 from tests.simulation.mirror.test_tiered_sites import SETTINGS, offload_all, roll
 from tests.simulation.scripted.script import play, until
 from tests.simulation.scripted.tiers.disasters import now_ms
-from tests.simulation.world.bucket import SimulatedStore
+from tests.simulation.world.bucket import URL, SimulatedStore
 from tests.simulation.world.releases import Release, earlier_release
 from tests.support.releases.previous_release import PREVIOUS_COMMIT, SECOND_COMMIT, NoHistory
 
+_EARLIER = "barnabas.remote.storage.earlier.url"
 _CHECKS = {"log.retention.check.interval.ms": 500, "log.initial.task.delay.ms": 0}
 
 
@@ -75,11 +76,11 @@ def test_a_lost_disk_waits_for_the_right_url_though_the_metadata_names_none():
         await upload(site, *ALL.values())
         node.store = SimulatedStore(0, cluster.nursery, cluster.trace.note, now_ms, "file:///typo")
         await upgrade_with_empty_disk(site)
-        assert "has nothing of this topic" in await complaint(site)
+        assert "has no records of this partition" in await complaint(site)
         await install(site, Release())
         await finalise(site)
         await install(site, Release())
-        assert "has nothing of this topic" in await complaint(site)
+        assert "has no records of this partition" in await complaint(site)
         node.store = None
         await install(site, Release(), [node])
         assert await write(site, b"d") == [3]
@@ -91,12 +92,37 @@ def test_a_lost_disk_of_a_topic_without_uploads_goes_on_once_the_operator_says_s
     async def script(site):
         await write(site, b"a")
         await upgrade_with_empty_disk(site)
-        assert "off and on" in await complaint(site)
-        await configure(site, {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"})
-        await configure(site, {"remote.storage.enable": "true"})
+        for url in "file:///other", URL:
+            assert f"{_EARLIER}={URL}" in await complaint(site)
+            await site.admin(lambda admin, url=url: admin.alter_configs(BROKER, {"": {_EARLIER: url}}))
         await upload(site, b"b")
 
     run(script)
+
+
+def test_a_stale_replica_waits_for_the_right_url_though_the_wrong_one_describes_its_topic():
+    async def script(site):
+        cluster = site.cluster
+        leader, stale = (cluster.brokers[each - 1] for each in site.topic("t").partitions[0].replicas)
+        await write(site, b"a")
+        await settled(site)
+        await stale.stop()
+        await upload(site, b"b", b"c")
+        await leader.kill()
+        stale.release = Release()
+        stale.store = SimulatedStore(0, cluster.nursery, cluster.trace.note, now_ms, "file:///typo")
+        [description] = (each for each in cluster.store.objects.contents.items() if each[0].endswith("/topic"))
+        stale.store.objects.put(*description)
+        for _ in range(2):
+            stale.start()
+            await until(lambda: site.topic("t").partitions[0].leader == stale.id, PATIENCE, "nobody leads")
+            assert "has no records of this partition" in await complaint(site)
+            await stale.stop()
+        stale.store = None
+        stale.start()
+        assert await write(site, b"d") == [3]
+
+    run(script, brokers=2)
 
 
 def test_a_crash_of_all_brokers_does_not_hold_up_a_topic_without_uploads():
@@ -104,6 +130,7 @@ def test_a_crash_of_all_brokers_does_not_hold_up_a_topic_without_uploads():
         await write(site, b"a")
         await install(site, Release())
         await settled(site)
+        assert not await complaint(site)
         for node in site.cluster.brokers:
             await node.kill()
         await until(lambda: site.topic("t").partitions[0].leader < 0, PATIENCE, "a dead broker leads")

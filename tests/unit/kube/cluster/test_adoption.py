@@ -6,6 +6,7 @@ from barnabas.kube.api.objects import CONFIG_MAP, POD, SECRET, VOLUME_CLAIM, sec
 from barnabas.kube.cluster import names
 from barnabas.kube.cluster.adoption import AS_COPY, AS_ORIGINAL
 from barnabas.kube.cluster.spec import KAFKA
+from tests.support.kube.accounts import new_account, starts_with
 from tests.support.kube.shop import restored
 from tests.unit.kube.cluster.test_reconciler import shop_with
 
@@ -70,23 +71,26 @@ async def test_a_copy_shares_neither_a_bucket_nor_a_ca(autojump_clock):
 async def test_a_cluster_moves_with_its_ca_once_the_original_is_gone(autojump_clock):
     async with shop_with() as shop:
         await shop.found()
-        id = copy(shop, POD)
+        id, restored_pod = copy(shop, POD), pod(shop)["metadata"]["uid"]
         await shop.patch(KAFKA.type, "shop", metadata={"annotations": {"barnabas.io/pause-reconciliation": "true"}})
         await shop.patch(KAFKA.type, "shop", status={"clusterId": id})
         assert "ns/shop has this cluster" in await change_copy(shop, {AS_ORIGINAL: f"drill/{id}"})
         shop.api.delete(KAFKA.type, "ns", "shop")
         await change_copy(shop, {"look": "again"})
-        assert "only-in-its-own-namespace/drill" in str(pod(shop))
+        assert pod(shop)["metadata"]["uid"] != restored_pod
         assert trust(shop, "drill") == trust(shop, "ns")
 
 
-async def test_a_pod_finds_its_settings_only_in_its_own_namespace(autojump_clock):
+async def test_a_pod_starts_only_with_the_account_that_it_was_made_for(autojump_clock, tmp_path):
     async with shop_with() as shop:
+        first = new_account(shop.api, "ns")
         await shop.found()
-        [first] = pod(shop, "ns")["spec"]["initContainers"]
-        [name] = (each["name"] for each in first["env"] if "metadata.namespace" in str(each))
-        files = [f"{each['mountPath']}/server.properties" for each in first["volumeMounts"]]
-        assert [first["command"][-1].replace(f"$({name})", each) in files for each in ("ns", "drill")] == [True, False]
+        made, namesake = pod(shop, "ns"), new_account(shop.api, "ns")
+        assert [starts_with(made, each, tmp_path) for each in (first, namesake)] == [True, False]
+        await shop.patch(POD, "shop-kafka-0", status={"containerStatuses": [{"name": "kafka", "state": {"running": {}}}]})
+        assert shop.uids() == {made["metadata"]["uid"]}
+        await shop.patch(POD, "shop-kafka-0", status=None)
+        assert starts_with(pod(shop, "ns"), namesake, tmp_path)
 
 
 async def test_a_running_cluster_starts_no_node_on_a_claim_from_elsewhere(autojump_clock):

@@ -15,6 +15,7 @@ from barnabas.kube.entities.secrets import texts_in
 from barnabas.kube.entities.settings import properties_text
 from barnabas.kube.runtime.kinds import Refused
 from barnabas.runtime.settings.properties import parse_properties
+from tests.support.kube.accounts import new_account, starts_with
 from tests.support.kube.entities import HOME, resource, secret, verdict
 from tests.support.kube.memory import MemoryApi
 from tests.support.kube.operating import operating
@@ -86,13 +87,12 @@ async def test_workers_restart_for_a_new_password_and_for_nothing_else(autojump_
     assert before["spec"]["template"]["spec"]["containers"][0]["imagePullPolicy"] == "IfNotPresent"
 
 
-async def test_restored_workers_find_no_settings_until_they_are_adopted(autojump_clock):
+async def test_restored_workers_do_not_start_until_they_are_adopted(autojump_clock, tmp_path):
     def starts(namespace):
-        [container] = api.get(DEPLOYMENT, namespace, "c-connect")["spec"]["template"]["spec"]["containers"]
-        folder = container["command"][-1].replace("$(OWN_NAMESPACE)", namespace).rpartition("/")[0]
-        return folder in [each["mountPath"] for each in container["volumeMounts"]]
+        return starts_with(api.get(DEPLOYMENT, namespace, "c-connect")["spec"]["template"], uids[namespace], tmp_path)
 
     api = MemoryApi()
+    uids = {each: new_account(api, each) for each in (HOME, "drill")}
     api.put(resource("KafkaConnect", "c", bootstrapServers="k:9092"))
     async with operating(api, [ConnectClusters]):
         await trio.sleep(1)
