@@ -194,6 +194,8 @@ class ReplicaTiers:
     """Why the last work with the bucket failed. None if it succeeded."""
     awaits_restore: bool = False
     """Whether the topic is being restored, and this replica does not go on from the restored records yet."""
+    note: str | None = None
+    """How the log was mended from the bucket since its broker started."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -81,6 +81,8 @@ class Controller:
     def __init__(self, config: ControllerConfig, random: Randomness, new_uuid: Callable[[], bytes]) -> None:
         self.state = ControllerState(config, random, new_uuid)
         self.counts = Counts()
+        self.unclean: list[tuple[bytes, int]] = []
+        """The partitions of unclean elections, until the driver has logged them."""
         self.balancer = Balancer(config.balancer)
         self._uncommitted: deque[MetadataImage] = deque()
         self._active = False
@@ -235,7 +237,9 @@ class Controller:
                     if record.cancelled:
                         self.balancer.move_cancelled((record.topic_id, record.partition_id), self._now)
                     self.counts.elections += record.leader >= 0
-                    self.counts.unclean_elections += record.leader_recovery_state == LeaderRecoveryState.RECOVERING
+                    if record.leader_recovery_state == LeaderRecoveryState.RECOVERING:
+                        self.counts.unclean_elections += 1
+                        self.unclean.append((record.topic_id, record.partition_id))
                 case ConfigRecord() if record.name == UNCLEAN_LEADER_ELECTION_ENABLE:
                     self._unclean_at = min(self._unclean_at, self._now)
         soon = self._now + REBALANCE_DELAY

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 import trio
 
 from barnabas.controller.controller import Controller, Decision
-from barnabas.controller.events import log_balancer, log_broker_changes
+from barnabas.controller.events import log_balancer, log_broker_changes, log_unclean_elections
 from barnabas.controller.forwarded import handle_once
 from barnabas.controller.partitions.balancer import BalancerDecision
 from barnabas.controller.record_log import QuorumLog, RecordLog
@@ -169,6 +169,8 @@ class ControllerDriver:
             done(_not_controller())
         else:
             log_broker_changes(before.cluster, self.controller.image.cluster)
+            log_unclean_elections(self.controller.unclean, self.controller.image)
+            self.controller.unclean.clear()
             self._due.look()
 
     def _next_deadline(self) -> float:

@@ -1,9 +1,10 @@
-"""The active controller's log lines: one for each change of a broker's state, and for each decision of the balancer."""
+"""The active controller's log lines: changes of a broker's state, unclean elections, and the balancer's decisions."""
 
 from __future__ import annotations
 
 from barnabas.controller.partitions.balancer import BalancerDecision
 from barnabas.metadata.cluster import BrokerRegistration, ClusterImage
+from barnabas.metadata.image import MetadataImage
 from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.controller.events")
@@ -28,6 +29,17 @@ def log_broker_changes(before: ClusterImage, after: ClusterImage) -> None:
             log.info(f"broker {state_of(broker)}", broker=broker_id, epoch=broker.epoch)
     for broker_id in sorted(set(before.brokers).difference(after.brokers)):
         log.info("broker unregistered", broker=broker_id)
+
+
+def log_unclean_elections(partitions: list[tuple[bytes, int]], image: MetadataImage) -> None:
+    """Log one line for each topic."""
+    indexes: dict[str, list[int]] = {}
+    for topic_id, index in partitions:
+        if (topic := image.topics.by_id.get(topic_id)) is not None:
+            indexes.setdefault(topic.name, []).append(index)
+    for name, each in indexes.items():
+        risk = "records that the new leader lacks are lost, and consumers that read them may skip their replacements"
+        log.warning("unclean election", topic=name, partitions=each, risk=risk)
 
 
 def log_balancer(decision: BalancerDecision) -> None:

@@ -69,6 +69,7 @@ class LogDirsAnswer(DescribeLogDirsResponse, kw_only=True):
         lag_segments: int = 0
         lag_ms: int = 0
         error: str = ""
+        note: str = ""
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("topic", "string", (0, MAX_VERSION), None, None, -1, "", False, True),
@@ -86,6 +87,7 @@ class LogDirsAnswer(DescribeLogDirsResponse, kw_only=True):
             ("lag_segments", "int64", (0, MAX_VERSION), None, None, -1, 0, False, True),
             ("lag_ms", "int64", (0, MAX_VERSION), None, None, -1, 0, False, True),
             ("error", "string", (0, MAX_VERSION), None, None, -1, "", False, True),
+            ("note", "string", _FLEXIBLE, None, _FLEXIBLE, 0, "", True, True),
         )
 
 

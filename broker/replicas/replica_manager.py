@@ -365,6 +365,10 @@ class ReplicaManager:
 
     def needs_leader(self, partition: Partition, offset: int) -> bool:
         """See `FetchHost`."""
+        if partition.log.latest_epoch < partition.leader_epoch:
+            state = self.metadata.image.topics.partition(*partition.key)
+            if state is not None and state.leader >= 0 and partition.broker_id not in state.isr:
+                return True  # it may still have records that an unclean election has cut
         mirrors = self.metadata.image.mirrors
         if partition.topic_id not in mirrors.topics:
             return False

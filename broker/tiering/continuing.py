@@ -150,6 +150,7 @@ class Continuation:
         if is_behind or reopens:
             partition.awaits_bucket = True
             await self._go_on_at(head.log, end, is_cut=is_cut)
+            self._remote.went_on_at = -1 if is_cut else end
         if not (is_behind or is_trusted(head, partition.leader_epoch)):
             return head
         covered = decisions.covered_end(head, replica_of(partition))

@@ -87,6 +87,7 @@ async def settle_start(resources: Resources, remote: RemoteLog, head: Head) -> N
             before=log.log_start_offset,
             start=start,
         )
+        remote.regained_end = log.log_start_offset
         log.regain_start(start, joined(between(head.log.epochs, start, log.log_start_offset), log.epochs.entries()))
         if partition.leader is not None:
             partition.leader.start_offset = start

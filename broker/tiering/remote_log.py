@@ -57,7 +57,19 @@ class PageCache:
 class RemoteLog:
     """See the module. It reads nothing until it is asked."""
 
-    __slots__ = ("_damage", "_pages", "_reading", "_updates", "_version", "bucket", "folder", "head", "partition")
+    __slots__ = (
+        "_damage",
+        "_pages",
+        "_reading",
+        "_updates",
+        "_version",
+        "bucket",
+        "folder",
+        "head",
+        "partition",
+        "regained_end",
+        "went_on_at",
+    )
 
     def __init__(self, bucket: AsyncBucket, folder: str, partition: Partition, pages: PageCache) -> None:
         self.bucket: Final = bucket
@@ -70,6 +82,17 @@ class RemoteLog:
         self._reading: trio.Lock | None = None
         self._pages = pages
         self._damage: tuple[str, int, float] | None = None
+        self.regained_end = self.went_on_at = -1
+
+    @property
+    def note(self) -> str:
+        """How the log was mended from the bucket, until its start has passed that place."""
+        start, notes = self.partition.log.log_start_offset, []
+        if start <= self.went_on_at:
+            notes.append(f"went on at offset {self.went_on_at}, where the bucket ended")
+        if start < self.regained_end:
+            notes.append(f"got the offsets before {self.regained_end} back")
+        return ", and ".join(notes)
 
     def note_damage(self, reason: str) -> None:
         """A reader has met a damaged or missing object."""

@@ -82,8 +82,8 @@ class TierReports:
         status = None if partition.error else self._tiering.status(partition)
         if status is None:
             return None
-        log, damage = partition.log, self._tiering.remote_log(partition).damage
-        error = self._restoring.error_of(partition) or status.error or damage or ""
+        log, remote = partition.log, self._tiering.remote_log(partition)
+        error = self._restoring.error_of(partition) or status.error or remote.damage or ""
         return LogDirsAnswer.TieredReplica(
             topic=partition.topic,
             partition=partition.index,
@@ -100,6 +100,7 @@ class TierReports:
             lag_segments=status.lag_segments,
             lag_ms=self._waited_ms(status),
             error=error[:_LONGEST_ERROR],
+            note=remote.note,
         )
 
     def _waited_ms(self, status: TierStatus) -> int:

@@ -72,6 +72,7 @@ def _tiers(replica: LogDirsAnswer.TieredReplica) -> ReplicaTiers:
         lag_seconds=replica.lag_ms / 1000,
         error=replica.error or None,
         awaits_restore=replica.awaits_restore,
+        note=replica.note or None,
     )
 
 

@@ -40,7 +40,7 @@ class Site:
         return " ".join(done.err.split())
 
     def status(self, link: str) -> Any:
-        return self.must(f"mirror status {link} --json").json
+        return self.run(f"mirror status {link} --json").json
 
     def topic(self, link: str, name: str) -> Any:
         return next((each for each in self.status(link)["topics"] if each["name"] == name), None)

@@ -23,6 +23,11 @@ _LIMITS: Final = ("retention.ms", "retention.bytes", "log.retention.ms", "log.re
 _POLICIES: Final = ("cleanup.policy", "log.cleanup.policy")
 _TIERED: Final = "remote.storage.enable"
 _DEAD_LETTERS: Final = "errors.deadletterqueue.topic.name"
+_UNCLEAN: Final = "unclean.leader.election.enable"
+UNCLEAN_LOSS: Final = (
+    "lets a replica lead that lacks acknowledged records. These are lost, and running clients without KIP-320, or any "
+    "group before `barnabas features upgrade`, may skip the records that replace them"
+)
 
 
 async def broker_losses(admin: Admin, broker: int, *, is_active: bool) -> list[str]:
@@ -71,7 +76,7 @@ async def running_readers(admin: Admin, places: Collection[Place]) -> list[str]:
 
 async def election_skips(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> list[str]:
     """Who may skip records after an unclean election for these partitions."""
-    offline = await _offline(admin, wanted)
+    offline = await leaderless(admin, wanted)
     if not offline:
         return []
     lines = await running_readers(admin, offline)
@@ -85,7 +90,7 @@ async def election_skips(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> l
     return lines
 
 
-async def _offline(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> dict[Place, Sequence[int]]:
+async def leaderless(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> dict[Place, Sequence[int]]:
     """The replicas of those partitions that have no leader."""
     return {
         (name, index): each.replicas
@@ -98,7 +103,7 @@ async def _offline(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> dict[Pl
 
 async def election_losses(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> list[str]:
     """A line for each of these partitions that has no leader, with what its replicas hold."""
-    offline = await _offline(admin, wanted)
+    offline = await leaderless(admin, wanted)
     running = {each.node.id for each in (await admin.describe_cluster()).brokers if not each.fenced}
     disks = await admin.describe_log_dirs(sorted(running & {broker for each in offline.values() for broker in each}))
     held = {
@@ -139,6 +144,11 @@ async def _sizes(admin: Admin, places: Collection[Place]) -> dict[Place, int]:
         for place in places
         if isinstance(start := starts[place], ListedOffset) and isinstance(end := ends[place], ListedOffset)
     }
+
+
+def later_losses(settings: Mapping[str, str | None]) -> list[str]:
+    """What these settings allow the cluster to lose by itself, when no command is there to say so."""
+    return [f"{_UNCLEAN}=true {UNCLEAN_LOSS}"] if _words(settings.get(_UNCLEAN)) == {"true"} else []
 
 
 def deletes_at_once(changes: Mapping[str, str | None]) -> bool:

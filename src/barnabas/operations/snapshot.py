@@ -123,7 +123,8 @@ async def _ends(
         if isinstance(found, ListedOffset):
             ends[place] = found.offset
         elif not is_gone(found):
-            failures.append(f"the end of {place[0]}-{place[1]}: {found}")
+            subject = f"{place[0]}-{place[1]}: "
+            failures.append(f"the end of {subject}{str(found).removeprefix(subject)}")
     return ends
 
 

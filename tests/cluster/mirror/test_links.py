@@ -46,7 +46,7 @@ def test_a_move_keeps_records_and_offsets(old, new):
     old.write("move", b"d", partition=1)
     assert link(old, new, "move").out == "created mirror link move, which copies 1 topic\n"
     new.wait_for_copy("move", "move", 3, 1)
-    assert ["move", "copying", "2", "0", "0s"] in new.must("mirror status move").words
+    assert ["move", "copying", "2", "0", "0s"] in new.run("mirror status move").words
     with pytest.raises(ClientError):
         new.write("move", b"too early")
     assert "gets its partitions from the source" in new.refusal("topic alter move --partitions 3")
@@ -193,7 +193,7 @@ def test_failover_and_the_way_back(old, new):
     new.write("site", b"c", b"d", b"e")
 
     back = f"mirror reverse site --source-bootstrap {new.bootstrap}"
-    assert "site-0: 2 records from offset 2 on never reached the source" in old.refusal(back)
+    assert "site-0: the records at 2 offsets from 2 on never reached the source" in old.refusal(back)
     assert len(old.read("site")) == 4
     old.must(f"{back} --discard")
     assert old.committed("site-readers", "site") == 2
@@ -218,7 +218,7 @@ def test_a_copy_outlives_its_source_until_the_operator_decides(old, new):
     old.must("topic create again --partitions 2 --config cleanup.policy=compact")
     old.write("again", b"other")
     eventually(lambda: new.topic("again", "again")["state"] == "stopped")
-    assert "to go on: barnabas mirror recover again again" in new.must("mirror status again").out
+    assert "to go on: barnabas mirror recover again again" in new.run("mirror status again").out
     assert "the whole copy is deleted" in new.refusal("mirror recover again again")
     assert new.run("mirror verify again").code == 1
     assert (len(new.read("again")), settings(new, "again")["cleanup.policy"]) == (2, "delete")
@@ -262,7 +262,7 @@ def test_the_copy_goes_on_after_retention_has_outrun_it(old, new):
 )
 def test_mistakes_create_nothing(old, new, options, text):
     assert text in new.refusal("mirror create " + options.format(old=old.bootstrap, new=new.bootstrap))
-    assert "bad" not in [each["name"] for each in new.must("mirror status --json").json]
+    assert "bad" not in [each["name"] for each in new.run("mirror status --json").json]
 
 
 def test_the_console_shows_and_pauses_a_link(old, new):

@@ -76,7 +76,7 @@ def test_a_reader_is_enough_and_its_password_stays_secret(tmp_path):
 
         new.must(f"mirror promote old {PATIENT}")
         assert new.committed("billing", "orders") == 1
-        assert PASSWORD not in watcher.must("mirror status old --json").out
+        assert PASSWORD not in str(watcher.status("old"))
     folder = next((tmp_path / "new").rglob("__cluster_metadata-0")).parent
     for command in ("show", "dump"):
         shown = run_here("metadata", command, str(folder)).stdout

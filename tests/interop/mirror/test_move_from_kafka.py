@@ -126,6 +126,7 @@ def move(old: str, kill_source: Callable[[], None], patch: pytest.MonkeyPatch) -
             for topic in (ORDERS, PAYMENTS, CUSTOMERS, LATE):
                 wait_for_copy(source, target, topic)
 
+            eventually(lambda: not run_here("mirror", "status", "old").returncode, "the link has recovered", pause=0.5)
             assert "copying" in guide.follow("Check")
             too_early = run_here("mirror", "promote", "old", "--wait", "1s")
             assert too_early.returncode == 1

@@ -242,7 +242,7 @@ async def test_a_reversal_lists_all_that_it_deletes_and_moves_groups_only_to_the
     await place_groups(old, 3)
     await trim(new, 1)
     end, start = await reverse(old, new)
-    assert "1 record from offset 2 on never reached the source; as it is compacted, all earlier" in end
+    assert "1 offset from 2 on never reached the source; as it is compacted, all earlier" in end
     assert "has deleted the offsets 0 to 0" in start
     await until_copied(new, old, ["t"])
     assert await positions(old) == (2, 2)
@@ -345,11 +345,3 @@ async def test_a_reversal_names_a_committed_transaction_that_the_failover_has_ab
     await until(lambda: old.leader(*PLACE).high_watermark == 5, PATIENCE, "the markers are missing")
     _, transaction = await reverse(old, new)
     assert "aborted the transaction that began at offset 1," in transaction
-
-
-@in_two_clusters()
-async def test_a_promotion_names_the_tombstones_that_it_cannot_see(old, new):
-    await linked(old, new, b"a", cleanup_policy="compact")
-    async with new.client() as client:
-        ended = await ending.promote(client, LINK)
-        assert "t may lack tombstones" in await ending.unseen_tombstones(Admin(client), LINK, ended)

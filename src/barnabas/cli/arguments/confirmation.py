@@ -38,6 +38,12 @@ def confirm(access: Access, action: str, harm: str, *, yes: bool, losses: Iterab
     ask(f"{action} in the cluster at {access.bootstrap}? {harm}", yes=yes)
 
 
+def warn(lines: Iterable[str]) -> None:
+    """Say this even to a script, and with --yes."""
+    for line in lines:
+        say(f"barnabas: warning: {line}", err=True)
+
+
 def confirm_settings(access: Access, what: str, losses: Iterable[str]) -> None:
     """Say what a change of settings deletes, and ask if a user is there."""
     for line in losses:

@@ -7,7 +7,7 @@ from typing import Annotated, Any
 
 import typer
 
-from barnabas.cli.arguments.confirmation import Yes, confirm, named, will_ask
+from barnabas.cli.arguments.confirmation import Yes, confirm, named, warn, will_ask
 from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
@@ -70,8 +70,7 @@ def elect_leaders(
         raise UsageError("--unclean can lose records, so name the partitions: --topic TOPIC:0,2")
     wanted = parse_places(topic)
     if unclean:
-        for line in with_admin(access, lambda admin: election_skips(admin, wanted)):
-            say(f"barnabas: warning: {line}", err=True)
+        warn(with_admin(access, lambda admin: election_skips(admin, wanted)))
         confirm(
             access,
             f"Elect out-of-sync leaders for {named('topic', topic or ())}",

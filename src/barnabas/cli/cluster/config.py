@@ -8,7 +8,7 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from barnabas.cli.arguments.confirmation import Yes, confirm_settings, named, will_ask
+from barnabas.cli.arguments.confirmation import Yes, confirm_settings, named, warn, will_ask
 from barnabas.cli.arguments.options import AsJson, noun, parse_changes
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.operating import Printer
@@ -19,7 +19,7 @@ from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, Admin, ConfigValue
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.operations.broker_settings import check_broker_settings
-from barnabas.operations.losses import deletes_at_once, setting_losses
+from barnabas.operations.losses import deletes_at_once, later_losses, setting_losses
 
 app = noun("Show and change the settings of topics, brokers and groups, logger levels, and client metrics.")
 
@@ -97,6 +97,7 @@ def alter(
     if not changes:
         raise UsageError("nothing to change; give --set or --delete")
     resources = _resources(kind, names)
+    warn(later_losses(changes))
     if (
         not (yes or validate_only)
         and (will_ask(yes=yes) or deletes_at_once(changes))

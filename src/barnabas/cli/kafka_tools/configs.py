@@ -11,6 +11,7 @@ from functools import partial
 from itertools import zip_longest
 from typing import Final
 
+from barnabas.cli.arguments.confirmation import warn
 from barnabas.cli.connection.operating import Printer
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import UsageError
@@ -20,6 +21,7 @@ from barnabas.cli.kafka_tools.options import Options, all_good, good
 from barnabas.cli.kafka_tools.properties import read_file
 from barnabas.client.admin import BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, Admin, ConfigValue
 from barnabas.operations.broker_settings import check_broker_settings
+from barnabas.operations.losses import later_losses
 
 _KINDS: Final[Mapping[str, int]] = {
     "topics": TOPIC,
@@ -120,6 +122,7 @@ def _added(text: str) -> Iterator[tuple[str, str]]:
 async def _alter(kind: str, name: str, changes: Mapping[str, str | None], admin: Admin) -> None:
     if kind == "brokers":
         await check_broker_settings(admin, changes, Printer().report)
+    warn(later_losses(changes))
     all_good((await admin.alter_configs(_KINDS[kind], {name: changes})).values())
     whose = f"config for {kind.removesuffix('s')} {name}" if name else "default config for brokers in the cluster"
     print(f"Completed updating {whose}.")

@@ -7,12 +7,16 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from barnabas.cli.arguments.confirmation import warn
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import UsageError
 from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.options import Options, all_good, good
+from barnabas.client.admin import Admin
 from barnabas.client.offsets import Place
 from barnabas.client.text_files import read_text
+from barnabas.operations.losses import election_skips, leaderless
+from barnabas.operations.wording import places_text
 from barnabas.protocol.errors import ErrorCode
 
 
@@ -33,6 +37,8 @@ def leader_election(arguments: Sequence[str]) -> None:
     if found.path_to_json_file is not None:
         places = list(_read(found.path_to_json_file))
     is_unclean = found.election_type == "unclean"
+    if is_unclean:
+        warn(with_admin(access_of(found), lambda admin: _unclean_losses(admin, places)))
     outcomes = with_admin(access_of(found), lambda admin: admin.elect_leaders(places, unclean=is_unclean))
     elected = [place for place, error in outcomes.items() if error is None]
     kept = [place for place, error in outcomes.items() if error and error.code == ErrorCode.ELECTION_NOT_NEEDED]
@@ -43,6 +49,18 @@ def leader_election(arguments: Sequence[str]) -> None:
     if kept:
         print(f"Valid replica already elected for partitions {_names(kept)}")
     all_good(error for place, error in outcomes.items() if place not in kept)
+
+
+async def _unclean_losses(admin: Admin, places: Sequence[Place] | None) -> list[str]:
+    wanted: dict[str, list[int]] = {each.name: [] for each in await admin.list_topics()} if places is None else {}
+    for topic, index in places or ():
+        wanted.setdefault(topic, []).append(index)
+    if not (offline := list(await leaderless(admin, wanted))):
+        return []
+    return [
+        f"records that the new leaders lack are lost, in {places_text(offline)}",
+        *await election_skips(admin, wanted),
+    ]
 
 
 def delete_records(arguments: Sequence[str]) -> None:

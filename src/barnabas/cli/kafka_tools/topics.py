@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from barnabas.cli.arguments.confirmation import warn
 from barnabas.cli.arguments.options import parse_assignment, parse_pairs
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError, UsageError
@@ -17,6 +18,7 @@ from barnabas.client.admin import TOPIC, Admin, ConfigValue, NewTopic, TopicDesc
 from barnabas.client.admin_types import OngoingReassignment, PartitionReplicas
 from barnabas.client.errors import BrokerError
 from barnabas.client.metadata import NO_LEADER
+from barnabas.operations.losses import later_losses
 from barnabas.protocol.errors import ErrorCode
 
 _NO_ID = "A" * 22
@@ -84,6 +86,7 @@ async def _create(found: Namespace, admin: Admin) -> None:
         parse_pairs(found.config, "--config"),
         parse_assignment(found.replica_assignment),
     )
+    warn(later_losses(new.configs))
     outcome = (await admin.create_topics([new]))[found.topic]
     if not isinstance(outcome, BrokerError):
         print(f"Created topic {found.topic}.")

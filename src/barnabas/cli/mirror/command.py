@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, TypeVar
 
+import trio
 import typer
 
 from barnabas.cli.arguments.confirmation import Yes, at_terminal, confirm
@@ -20,11 +22,13 @@ from barnabas.cli.terminal.output import on_one_line
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
 from barnabas.client.cluster import Cluster
+from barnabas.operations.events import Report
 from barnabas.operations.losses import running_readers
 from barnabas.operations.mirror import cuts, ending, links
+from barnabas.operations.mirror.completeness import is_failing, is_known
 from barnabas.operations.mirror.links import LinkSettings, Source
-from barnabas.operations.mirror.requests import compacted_among
-from barnabas.operations.mirror.status import link_status, list_links
+from barnabas.operations.mirror.requests import compacted_among, reach_source
+from barnabas.operations.mirror.status import LinkStatus, link_status, list_links, wait_for
 from barnabas.operations.mirror.verify import Verdict
 from barnabas.operations.mirror.verify import verify as compare
 from barnabas.operations.notation import parse_bytes, parse_duration
@@ -32,6 +36,8 @@ from barnabas.operations.wording import counted, listed
 
 app = noun("Copy another cluster with its offsets, to move from it or to survive its loss.")
 
+_FIRST_LOOK_SECONDS = 5.0
+_T = TypeVar("_T")
 Link = Annotated[str, typer.Argument(metavar="LINK", help="The link's name.", show_default=False)]
 Chosen = Annotated[
     list[str] | None, typer.Argument(metavar="[TOPIC]...", help="Only these topics.", show_default=False)
@@ -119,12 +125,18 @@ def status(
     *,
     access: Access,
 ) -> None:
-    """Show how far the copies lag, in records and in seconds, and what else they lack."""
+    """Show how far the copies lag, in records and in seconds, and what else they lack.
+
+    Exits with 1 if a partition has stopped or has no leader, or if records may be missing for another reason than lag.
+    """
     if link is None:
-        view.show_links(with_admin(access, lambda admin: list_links(admin.cluster)), as_json=as_json)
+        found = with_admin(access, lambda admin: list_links(admin.cluster))
+        view.show_links(found, as_json=as_json)
     else:
-        found = with_admin(access, lambda admin: link_status(admin.cluster, link))
-        view.show_link(found, with_partitions=partitions, as_json=as_json)
+        found = [with_admin(access, lambda admin: _after_first_look(admin.cluster, link))]
+        view.show_link(found[0], with_partitions=partitions, as_json=as_json)
+    if any(map(is_failing, found)):
+        raise typer.Exit(EXIT_FAILED)
 
 
 @app.command()
@@ -187,6 +199,11 @@ def promote(
         list[str] | None,
         typer.Option("--moved-group", metavar="GROUP", help="This group has read on here, so it may be further here."),
     ] = None,
+    no_compare: Annotated[
+        bool, typer.Option("--no-compare", help="Do not read compacted topics on both sides.")
+    ] = False,
+    source_config: SourceConfig = None,
+    source_bootstrap: SourceBootstrap = None,
     dry_run: DryRun = False,
     as_json: AsJson = False,
     *,
@@ -196,12 +213,16 @@ def promote(
 
     Stop the producers and consumers at the source first. The command waits until the copy has every record and the
     groups' last offsets. If that does not happen, it says who is still at work, and changes nothing.
+    It also compares compacted topics, as `verify` does, or warns that it cannot.
     """
     longest, still = parse_duration(wait, "--wait") / 1000, parse_duration(quiet, "--quiet") / 1000
-    if dry_run:
-        names = operate(
-            access,
-            lambda admin, report: ending.rehearse_promotion(
+    given = _source(source_config, source_bootstrap) if source_config or source_bootstrap else None
+
+    async def work(step: Callable[..., Awaitable[_T]], admin: Admin, report: Report) -> _T:
+        async with _open(given or Source((await link_status(admin.cluster, link)).bootstrap), access) as source:
+            if given:
+                await reach_source(source)
+            return await step(
                 admin.cluster,
                 link,
                 topics or (),
@@ -209,28 +230,16 @@ def promote(
                 waits_for_groups=not ignore_groups,
                 only_copied_groups=only_copied_groups,
                 moved=moved or (),
+                source=None if no_compare else source,
                 report=report,
-            ),
-        )
+            )
+
+    if dry_run:
+        names = operate(access, lambda admin, report: work(ending.rehearse_promotion, admin, report))
         view.show_result({"name": link, "topics": names}, [f"would promote {name}" for name in names], as_json=as_json)
         return
-    ended = operate(
-        access,
-        lambda admin, report: ending.promote(
-            admin.cluster,
-            link,
-            topics or (),
-            wait=longest,
-            quiet=still,
-            waits_for_groups=not ignore_groups,
-            only_copied_groups=only_copied_groups,
-            moved=moved or (),
-            report=report,
-        ),
-    )
+    ended = operate(access, lambda admin, report: work(partial(ending.promote, wait=longest), admin, report))
     view.show_ended(link, ended, (), as_json=as_json)
-    if doubt := with_admin(access, lambda admin: ending.unseen_tombstones(admin, link, ended)):
-        say(f"barnabas: note: {doubt}", err=True)
     if ended.left_behind:
         raise typer.Exit(EXIT_FAILED)
 
@@ -364,6 +373,15 @@ def delete(link: Link, yes: Yes = False, as_json: AsJson = False, *, access: Acc
 
 
 app.command()(mirror_maker.run)
+
+
+async def _after_first_look(cluster: Cluster, name: str) -> LinkStatus:
+    """A new link or leader needs a moment to see the source, which is no failure."""
+    found = await link_status(cluster, name)
+    if not (is_known(found) or found.paused or found.problems):
+        with trio.move_on_after(_FIRST_LOOK_SECONDS):
+            found = await wait_for(cluster, name, is_known)
+    return found
 
 
 def _source(config: Path | None, bootstrap: str | None) -> Source:

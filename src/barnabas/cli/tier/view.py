@@ -11,16 +11,23 @@ from barnabas.cli.terminal.wrapping import say
 from barnabas.cli.tier.bucket_view import fail_with
 from barnabas.client.admin_types import ReplicaTiers
 from barnabas.operations.tier.status import TopicTiers
-from barnabas.operations.wording import bytes_text
+from barnabas.operations.wording import bytes_text, listed_partitions
 
 
 def show_status(topics: Sequence[TopicTiers], asked: Sequence[str], *, by_partition: bool, as_json: bool) -> None:
-    """A line for each topic or partition. Exits with 1 if a topic has an error. `asked` are the names given."""
+    """A line for each topic or partition. Exits with 1 if a topic fails or is unseen. `asked` are the names given."""
     if as_json:
         show_json([{"topic": each.topic, **tiers_facts(each)} for each in topics])
     else:
         _show_lines(topics, asked, by_partition=by_partition)
-    fail_with(each.error and f"{each.topic}: {each.error}" for each in topics)
+    fail_with(map(_failure, topics))
+
+
+def _failure(topic: TopicTiers) -> str | None:
+    if topic.error:
+        return f"{topic.topic}: {topic.error}"
+    unseen = [(topic.topic, number) for number, each in topic.partitions.items() if each is None]
+    return f"no leader reports on {listed_partitions(unseen)}" if unseen and topic.restoring_from is None else None
 
 
 def _show_lines(topics: Sequence[TopicTiers], asked: Sequence[str], *, by_partition: bool) -> None:

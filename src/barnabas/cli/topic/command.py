@@ -8,7 +8,7 @@ from typing import Annotated, Any
 
 import typer
 
-from barnabas.cli.arguments.confirmation import Yes, confirm, confirm_settings, named, will_ask
+from barnabas.cli.arguments.confirmation import Yes, confirm, confirm_settings, named, warn, will_ask
 from barnabas.cli.arguments.options import AsJson, noun, parse_assignment, parse_changes, parse_pairs
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
@@ -19,7 +19,7 @@ from barnabas.cli.topic import trim as topic_trim
 from barnabas.cli.topic.view import add_moves, fetch_topics, show_descriptions, show_list
 from barnabas.client.admin import TOPIC, Admin, CreatedTopic, NewTopic, TopicDescription
 from barnabas.client.errors import BrokerError
-from barnabas.operations.losses import deletes_at_once, setting_losses, topic_losses
+from barnabas.operations.losses import deletes_at_once, later_losses, setting_losses, topic_losses
 from barnabas.operations.notation import parse_places
 from barnabas.operations.trim import execute_trim, plan_trim
 from barnabas.protocol.errors import ErrorCode
@@ -60,6 +60,7 @@ def create(
     if assignment is not None and (partitions is not None or replication_factor is not None):
         raise UsageError("--assignment sets the numbers of partitions and replicas; leave out the other two options")
     configs, assignments = parse_pairs(config, "--config"), parse_assignment(assignment)
+    warn(later_losses(configs))
     new = [NewTopic(name, partitions or -1, replication_factor or -1, configs, assignments) for name in topics]
     created = with_admin(access, lambda admin: admin.create_topics(new, validate_only=validate_only))
     outcomes = {
@@ -152,6 +153,7 @@ def alter(
             "Keys move to other partitions, and this cannot be undone.",
             yes=yes,
         )
+    warn(later_losses(change.configs))
     if (will_ask(yes=yes) or (not yes and deletes_at_once(change.configs))) and (
         losses := with_admin(access, lambda admin: setting_losses(admin, TOPIC, topics, change.configs))
     ):

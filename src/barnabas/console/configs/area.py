@@ -14,7 +14,7 @@ from barnabas.console.frame import AS_USER, Action, Area, Field, Form, Plan, Pro
 from barnabas.console.frame.plans import about
 from barnabas.operations.broker_settings import check_broker_settings
 from barnabas.operations.events import Event, Notice
-from barnabas.operations.losses import setting_loss
+from barnabas.operations.losses import later_losses, setting_loss
 
 _OWNER: Final = (Field("kind", kind="hidden"), Field("name", kind="hidden"))
 _NEWS_SECONDS: Final = 1.5
@@ -94,6 +94,7 @@ async def _plan(visit: Visit, owner: Owner, setting: str, value: str | None) -> 
     )
     is_topic = owner.kind == "topic"
     deletes = setting_loss(setting, None if current is None else current.value, value)
+    warnings += [f"{line}." for line in later_losses({setting: value})]
     if deletes:
         warnings.append(f"This {deletes}.")
     return Plan(

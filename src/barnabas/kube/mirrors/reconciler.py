@@ -16,6 +16,7 @@ from barnabas.kube.mirrors.steps import next_step, settings_of
 from barnabas.kube.runtime.kinds import NotReady, Outcome, Refused, Resource
 from barnabas.kube.runtime.reconciler import Reconciler
 from barnabas.operations.errors import InvalidInput, OperationError
+from barnabas.operations.events import Notice
 from barnabas.operations.mirror import ending
 from barnabas.operations.mirror.links import LinkSettings, Source, change_link, create_link, delete_link
 from barnabas.operations.mirror.status import LinkStatus, list_links
@@ -78,7 +79,10 @@ class MirrorLinks(Reconciler[MirrorSpec, MirrorStatus]):
         if step == "change" and mirror.spec.state == "promoted":
             raise ending.NotReady(["the link's settings have just changed"])
         if step == "promote":
-            ended = await ending.promote(cluster, mirror.name, wait=_PROMOTION_SECONDS)
+            said: list[object] = []
+            ended = await ending.promote(cluster, mirror.name, wait=_PROMOTION_SECONDS, report=said.append)
+            for notice in (each for each in said if isinstance(each, Notice) and each.is_warning):
+                await self.context.event(mirror, "NotChecked", notice.text, warning=True)
             if count := sum(ended.left_behind.values()):
                 text = f"the source got {count} more records during the promotion, which were not copied"
                 await self.context.event(mirror, "LeftBehind", text, warning=True)

@@ -29,7 +29,7 @@ from barnabas.operations.declared.user_plans import (
     plan_user,
     quota_lines,
 )
-from barnabas.operations.losses import setting_loss
+from barnabas.operations.losses import later_losses, setting_loss
 from barnabas.operations.wording import counted
 from barnabas.protocol.acls import AclResource
 from barnabas.service.masking import MASK
@@ -111,6 +111,8 @@ class _Planner:
                 for key, text in chosen.config.items():
                     if loss := setting_loss(key, before.get(key), text):
                         self._note("topic", name, f"the change of {key} {loss}")
+                for line in later_losses(wanted.config if chosen.creates else chosen.config):
+                    self._note("topic", name, line)
                 if name in state.copies:
                     self._change("topic", name, (), [f"the mirror link {state.copies[name]} copies it"])
         for name in self._others("topics", state.topic_names, self._wanted.topics):

@@ -8,6 +8,7 @@ from typing import Final
 from barnabas.client.admin import TopicDescription
 from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.operations.doctor.finding import Examination, Finding, Severity
+from barnabas.operations.losses import UNCLEAN_LOSS
 from barnabas.operations.wording import counted, listed, named_brokers
 
 _ENOUGH: Final = 3
@@ -147,7 +148,7 @@ def _unclean(seen: Examination) -> Iterator[Finding]:
             "unclean-election",
             _topics(names),
             f"{name}=true: {listed(names)}",
-            "a replica that lacks acknowledged records may become leader, and these are lost",
+            f"this {UNCLEAN_LOSS}",
             f"`barnabas topic alter {names[0]} --config {name}=false`, unless availability matters more than records",
         )
 

@@ -18,7 +18,7 @@ _DISKS_FILL: Final = "local segments stay until they are in the bucket, so the d
 
 
 def check(seen: Examination) -> Iterator[Finding]:
-    """At most one finding for the brokers' URLs, and one for each tiered topic."""
+    """At most one finding for the brokers' URLs, and one problem and one note for each tiered topic."""
     yield from _differing(seen)
     for topic in seen.tiers:
         if topic.restoring_from is not None:
@@ -27,6 +27,15 @@ def check(seen: Examination) -> Iterator[Finding]:
             yield _failing(topic)
         elif topic.is_copying and (late := _late(seen, topic)):
             yield _behind(topic, late)
+        if notes := [f"{topic.topic}-{number} {x.note}" for number, x in topic.partitions.items() if x and x.note]:
+            yield Finding(
+                Severity.NOTE,
+                "mended-from-bucket",
+                f"topic {topic.topic}",
+                listed(notes, most=3),
+                "records after the bucket's end are lost, and a trim that the bucket had missed is undone",
+                "move back offsets that you keep outside the cluster, and repeat such a `barnabas topic trim`",
+            )
 
 
 def _differing(seen: Examination) -> Iterator[Finding]:

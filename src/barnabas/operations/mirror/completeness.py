@@ -25,6 +25,12 @@ def gaps(
     return found
 
 
+def is_failing(link: LinkStatus) -> bool:
+    """Whether `status` fails. It only lists groups, because many links are meant to copy none."""
+    is_leaderless = any(each.leader < 0 for topic in link.copies for each in topic.partitions)
+    return is_leaderless or bool(gaps(link, with_groups=False))
+
+
 def is_known(link: LinkStatus) -> bool:
     """Whether the brokers have had their first look at all that the check needs."""
     is_unseen = any(_is_unseen(each) for topic in link.copies for each in topic.partitions)

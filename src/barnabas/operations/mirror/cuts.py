@@ -294,8 +294,8 @@ async def _refuse_new_records(admin: Admin, plan: Reversal, topics: Sequence[Top
 def losses(plan: Reversal) -> list[str]:
     """A sentence for each range of records that a reversal deletes, and for each group that may then skip others."""
     ends = [
-        f"{name_of(place)}: {counted(count, 'record')} from offset {plan.cuts[place]} on never reached the source"
-        + (f"; {_EMPTIED}" if place[0] in plan.compacted and plan.cuts[place] else "")
+        f"{name_of(place)}: the records at {counted(count, 'offset')} from {plan.cuts[place]} on never reached "
+        "the source" + (f"; {_EMPTIED}" if place[0] in plan.compacted and plan.cuts[place] else "")
         for place, count in sorted(plan.lost.items())
     ]
     starts = [

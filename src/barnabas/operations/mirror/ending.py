@@ -11,15 +11,16 @@ import trio
 
 from barnabas.client.admin import Admin
 from barnabas.client.cluster import Cluster
-from barnabas.client.errors import BrokerError
+from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.offsets import Place
 from barnabas.metadata.mirror_records import MirrorState
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report, ignore
 from barnabas.operations.mirror.completeness import gaps
 from barnabas.operations.mirror.readiness import obstacles
-from barnabas.operations.mirror.requests import alter_topics, compacted_among, named, sync
+from barnabas.operations.mirror.requests import alter_topics, compacted_among, named, reach_source, sync
 from barnabas.operations.mirror.status import LinkStatus, TopicStatus, link_status, wait_for
+from barnabas.operations.mirror.verify import verify
 from barnabas.operations.notation import duration_text
 from barnabas.operations.wording import counted, listed
 from barnabas.protocol.mirror_actions import TopicAction
@@ -27,6 +28,8 @@ from barnabas.protocol.mirror_actions import TopicAction
 QUIET_SECONDS: Final = 2.0
 """How long the source must stand still before a promotion."""
 _SEAL_SECONDS: Final = 60.0
+_CONTACT_SECONDS: Final = 5.0
+"""The applications are stopped meanwhile, and this machine may lack the source's login."""
 _REMINDER_SECONDS: Final = 10.0
 
 
@@ -63,14 +66,19 @@ async def promote(
     waits_for_groups: bool = True,
     only_copied_groups: bool = False,
     moved: Sequence[str] = (),
+    source: Cluster | None = None,
     report: Report = ignore,
 ) -> Ended:
-    """Promote these topics, or the whole link. Raises NotReady if the source has not come to rest in `wait` seconds."""
+    """Promote these topics, or the whole link. Raises NotReady if the source has not come to rest in `wait` seconds.
+
+    With a client for the `source`, compacted topics are compared first.
+    """
     link = await link_status(cluster, name)
     if _copying(link, topics) or not (topics or link.is_closing):
-        link = await _wait_until_ready(
-            cluster, name, topics, wait, quiet, _Groups(waits_for_groups, only_copied_groups, moved), report
-        )
+        groups = _Groups(waits_for_groups, only_copied_groups, moved)
+        link = await _wait_until_ready(cluster, name, topics, wait, quiet, groups, report)
+        if await _check_tombstones(Admin(cluster), source, link, topics, report):
+            link = await _wait_until_ready(cluster, name, topics, wait, quiet, groups, report)
     chosen = link.chosen(topics)
     await alter_topics(cluster, name, TopicAction.PROMOTE, map(named, chosen), closes=not topics)
     ended = await _writable(cluster, name, topics)
@@ -83,17 +91,41 @@ async def promote(
     return Ended(ended, {place: end - ends.get(place, 0) for place, end in sources.items() if end > ends.get(place, 0)})
 
 
-async def unseen_tombstones(admin: Admin, name: str, ended: Ended) -> str | None:
-    """A source tells only its present settings, so only the records show what an earlier one has done."""
-    doubtful = {topic.name for topic in ended.topics}
+async def _check_tombstones(
+    admin: Admin, source: Cluster | None, link: LinkStatus, names: Sequence[str], report: Report
+) -> bool:
+    """A source tells only its present settings, so only the records show what an earlier one has done.
+
+    Returns whether this took time. Raises OperationError for a difference.
+    """
+    doubtful = [topic.name for topic in _copying(link, names)]
     with suppress(BrokerError):  # without their settings, any of them may be compacted
-        doubtful = await compacted_among(admin, sorted(doubtful))
+        doubtful = sorted(await compacted_among(admin, doubtful))
     if not doubtful:
-        return None
-    return (
-        f"{listed(sorted(doubtful))} may lack tombstones if the source had a shorter delete.retention.ms while the "
-        f"link was behind. `barnabas mirror verify {name}` finds that"
+        return False
+    doubt = (
+        f"{listed(doubtful)} may lack tombstones if the source had a shorter delete.retention.ms while the link was "
+        f"behind. `barnabas mirror verify {link.name}` finds that"
     )
+    if source is None:
+        report(Notice(doubt))
+        return False
+    report(Notice(f"comparing {listed(doubtful)} with the source", is_warning=False))
+    try:
+        with trio.move_on_after(_CONTACT_SECONDS) as contact:
+            await reach_source(source)
+        if contact.cancelled_caught:
+            raise OperationError("the source does not answer here; --source-config gives its address, TLS and login")
+        compared = (await verify(admin, source, link, doubtful)).compared
+    except (ClientError, OperationError) as error:
+        report(Notice(f"{doubt}. Nothing was compared: {error}"))
+        return True
+    if found := [f"{each.topic}-{each.partition}: {each.difference}" for each in compared if each.difference]:
+        raise OperationError(
+            f"nothing was promoted: {listed(found, most=3)}. Delete the topic here to have it copied again, or accept "
+            "that with --no-compare"
+        )
+    return True
 
 
 async def rehearse_promotion(
@@ -105,6 +137,7 @@ async def rehearse_promotion(
     waits_for_groups: bool = True,
     only_copied_groups: bool = False,
     moved: Sequence[str] = (),
+    source: Cluster | None = None,
     report: Report = ignore,
 ) -> list[str]:
     """The topics that `promote` would make writable now. Raises NotReady with what it would wait for."""
@@ -113,6 +146,7 @@ async def rehearse_promotion(
     link = await _wait_until_ready(
         cluster, name, topics, 0, quiet, _Groups(waits_for_groups, only_copied_groups, moved), report
     )
+    await _check_tombstones(Admin(cluster), source, link, topics, report)
     return [topic.name for topic in _copying(link, topics)]
 
 

@@ -128,8 +128,9 @@ def test_a_stale_replica_waits_for_the_right_url_though_the_wrong_one_describes_
 def test_a_crash_of_all_brokers_does_not_hold_up_a_topic_without_uploads():
     async def script(site):
         await write(site, b"a")
-        await install(site, Release())
-        await settled(site)
+        for node in site.cluster.nodes:
+            await install(site, Release(), [node])
+            await settled(site)
         assert not await complaint(site)
         for node in site.cluster.brokers:
             await node.kill()

@@ -5,7 +5,11 @@ from __future__ import annotations
 from unittest import mock
 
 import pytest
+import typer
 
+from barnabas.cli.kafka_tools.partitions import leader_election
+from barnabas.cli.tier.view import show_status
+from barnabas.operations.tier.status import TopicTiers
 from barnabas.protocol.records_in_flight import InFlightAnswer
 from tests.support.cli.command_cluster import FakeEverything, FakeGroups
 from tests.support.cli.command_harness import FakeAdmin, Run, partition
@@ -105,3 +109,28 @@ def test_a_script_is_told_that_tiering_ends_with_its_records(run: Run, admin: Fa
     admin.configs["remote.storage.enable"] = "true"
     done = run(*command.split(), "t", "--set", "remote.storage.enable=false")
     assert (done.code, "only in the bucket" in done.err) == (0, True)
+
+
+@pytest.mark.parametrize("command", ["topic alter t --yes", "config alter broker default", "topic create new"])
+def test_a_script_is_told_what_unclean_elections_lose(run: Run, admin: FakeAdmin, command: str) -> None:
+    admin.add("t", partition(1))
+    for value in "false", "TRUE":
+        done = run(*command.split(), "--set", f"unclean.leader.election.enable={value}")
+        assert ("KIP-320" in done.err) == (value == "TRUE")
+
+
+@pytest.mark.parametrize("which", ["--all-topic-partitions", "--topic t --partition 1"])
+def test_kafkas_tool_names_what_an_election_loses(monkeypatch, capsys, which: str) -> None:
+    admin = FakeGroups()
+    admin.add("t", partition(1), partition(2, 3, leader=-1))
+    monkeypatch.setattr("barnabas.cli.connection.session.Admin", admin)
+    monkeypatch.setattr(admin, "elect_leaders", mock.AsyncMock(return_value={}))
+    leader_election(["--bootstrap-server", "127.0.0.1:1", "--election-type", "unclean", *which.split()])
+    said = capsys.readouterr().err
+    assert ("are lost, in t:1" in said, "members of group g" in said) == (True, True)
+
+
+def test_tier_status_does_not_pass_what_it_cannot_see(capsys) -> None:
+    with pytest.raises(typer.Exit):
+        show_status([TopicTiers("t", {0: None})], (), by_partition=False, as_json=False)
+    assert "no leader reports on t-0" in capsys.readouterr().err

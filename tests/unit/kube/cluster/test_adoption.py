@@ -87,7 +87,9 @@ async def test_a_pod_starts_only_with_the_account_that_it_was_made_for(autojump_
         await shop.found()
         made, namesake = pod(shop, "ns"), new_account(shop.api, "ns")
         assert [starts_with(made, each, tmp_path) for each in (first, namesake)] == [True, False]
-        await shop.patch(POD, "shop-kafka-0", status={"containerStatuses": [{"name": "kafka", "state": {"running": {}}}]})
+        await shop.patch(
+            POD, "shop-kafka-0", status={"containerStatuses": [{"name": "kafka", "state": {"running": {}}}]}
+        )
         assert shop.uids() == {made["metadata"]["uid"]}
         await shop.patch(POD, "shop-kafka-0", status=None)
         assert starts_with(pod(shop, "ns"), namesake, tmp_path)
