@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
-from barnabas.broker.partitions.partition import ACKS_ALL
+from barnabas.broker.partitions.acknowledgements import ACKS_ALL
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError, WireError
 from barnabas.protocol.records.batch import NO_SEQUENCE, EndTxnMarker, RecordBatch
 from barnabas.protocol.records.builder import BatchBuilder, build_end_txn_marker

@@ -39,7 +39,7 @@ class FirstRecords:
             self._forget(partition)
         elif partition not in self._blank:
             self._blank[partition] = _FirstRecord(partition, self)
-            partition.hold_acknowledgements()
+            partition.acks.hold()
             self.look_at(partition)
 
     def written(self) -> list[PartitionKey]:

@@ -6,8 +6,7 @@ leads (`become`), clients append (`append`), followers fetch (`follower_fetched`
 
 These wait for a partition:
 
-- A produce waits until its offset is acknowledged or the leadership is lost (`await_acknowledgement`). Produces are in
-  the order of their offsets, and are answered when the high watermark passes them.
+- A produce waits until its offset is acknowledged or the leadership is lost (`await_acknowledgement`).
 - A deletion of records waits until the logs of all replicas that count start at its offset (`await_low_watermark`).
 - The coordinator of an internal topic's partition, or tiered storage, is notified of every change (`on_change`).
 - A fetch session is called once when the partition has changed since it last checked (`readers`).
@@ -22,6 +21,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
+from barnabas.broker.partitions.acknowledgements import ACKS_ALL, Acknowledgements
 from barnabas.broker.partitions.divergence import shared_end
 from barnabas.broker.partitions.follower import FollowerRole
 from barnabas.broker.partitions.isr import IsrChange
@@ -43,7 +43,6 @@ if TYPE_CHECKING:
     from barnabas.storage.log.partition_log import PartitionLog
 
 NO_EPOCH: Final = -1
-ACKS_ALL: Final = -1
 
 
 class Partition:
@@ -52,11 +51,9 @@ class Partition:
     __slots__ = (
         "_brokers",
         "_discard",
-        "_held",
         "_lag_max",
-        "_waiting",
         "_waiting_for_starts",
-        "_waiting_for_sync",
+        "acks",
         "awaits_bucket",
         "broker_id",
         "error",
@@ -128,11 +125,8 @@ class Partition:
         """Called when the high watermark has moved, the leadership or its epoch has changed, or this replica was
         closed.
         """
-        self._waiting: deque[AwaitedOffset] = deque()
-        self._waiting_for_sync: deque[AwaitedOffset] = deque()
+        self.acks: Final = Acknowledgements()
         self._waiting_for_starts: deque[AwaitedOffset] = deque()
-        self._held: list[tuple[AwaitedOffset, int]] | None = None
-        """Parts of produces with their acks, while no acknowledgement may be sent (`first_records.py`)."""
         self.readers: Final = Readers()
 
     def __str__(self) -> str:
@@ -196,7 +190,7 @@ class Partition:
                 role.acked_end_offset = self.log.log_end_offset
             if role.advance(now):
                 self._high_watermark_moved()
-            self._settle_synced(role)
+            self.acks.settle_synced(role)
 
     # Roles
 
@@ -260,8 +254,8 @@ class Partition:
         role = self.leader
         needed = (self.follower.leader_id,) if role is None else role.isr.committed
         doubtful = not unreachable.isdisjoint(needed)
-        while doubtful and role is not None and self._waiting:
-            self._waiting.popleft().settle(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        if doubtful and role is not None:
+            self.acks.fail_unreplicated(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if doubtful != self.is_doubtful:
             self.is_doubtful = doubtful
             self.readers.tell_all()
@@ -364,51 +358,16 @@ class Partition:
         if self.readers.at_end:
             self.readers.log_grew()
 
-    def acknowledges(self, offset: int, acks: int) -> bool:
-        """Whether a produce with these acks may be acknowledged now, if its batch ends before `offset`."""
-        role = self.leader
-        if role is None or self._held is not None:
-            return False
-        return offset <= (role.high_watermark if acks == ACKS_ALL else role.acked_end_offset)
-
-    def error_after_append(self) -> ErrorCode:
-        """The error for acks=all after the high watermark has passed the records."""
-        role = self.leader
-        if role is None or role.has_enough_after_append():
-            return ErrorCode.NONE
-        return ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND
-
     def await_acknowledgement(self, part: AwaitedOffset, acks: int) -> None:
         """Complete this part of a produce once its offset is acknowledged, or never will be."""
         if self.error:
             part.settle(self.error)
-            return
-        if self._held is not None:
-            self._held.append((part, acks))
-            return
-        waiting = self._waiting if acks == ACKS_ALL else self._waiting_for_sync
-        while waiting and waiting[0].settled:
-            waiting.popleft()
-        waiting.append(part)
-
-    @property
-    def holds_acknowledgements(self) -> bool:
-        """Whether acknowledgements wait for `release_acknowledgements`."""
-        return self._held is not None
-
-    def hold_acknowledgements(self) -> None:
-        """Acknowledge no new record until `release_acknowledgements` is called."""
-        self._held = self._held or []
+        else:
+            self.acks.add(part, acks)
 
     def release_acknowledgements(self) -> None:
-        """Send the acknowledgements that are due."""
-        held, self._held = self._held or [], None
-        for part, acks in held:
-            if not self.acknowledges(part.offset, acks):
-                self.await_acknowledgement(part, acks)
-        for part, acks in held:  # a reply may lead to the next append, which must queue up behind these
-            if self.acknowledges(part.offset, acks):
-                part.settle(self.error_after_append() if acks == ACKS_ALL else ErrorCode.NONE)
+        """End `acks.hold`."""
+        self.acks.release(self.leader)
 
     def synced(self, offset: int, now: float) -> None:
         """The log is durable up to `offset`."""
@@ -416,22 +375,15 @@ class Partition:
         if role is not None:
             if role.synced(offset, now):
                 self._high_watermark_moved()
-            self._settle_synced(role)
+            self.acks.settle_synced(role)
 
     def _durable_end_offset(self) -> int:
         return self.log.recovery_point if self.syncs else self.log.log_end_offset
 
-    def _settle_synced(self, role: LeaderRole) -> None:
-        waiting = self._waiting_for_sync
-        while waiting and waiting[0].offset <= role.acked_end_offset:
-            waiting.popleft().settle(ErrorCode.NONE)
-
     def _settle_all(self, error: ErrorCode) -> None:
-        while self._held:
-            self._held.pop(0)[0].settle(error)
-        for waiting in (self._waiting, self._waiting_for_sync, self._waiting_for_starts):
-            while waiting:
-                waiting.popleft().settle(error)
+        self.acks.fail_all(error)
+        while self._waiting_for_starts:
+            self._waiting_for_starts.popleft().settle(error)
 
     # Replication, as the leader
 
@@ -575,10 +527,8 @@ class Partition:
         role, unstable = self.leader, self.log.producers.unstable
         if unstable.first is not None:
             unstable.replicated(self.high_watermark)
-        if role is not None and self._waiting:
-            waiting, high_watermark, error = self._waiting, role.high_watermark, self.error_after_append()
-            while waiting and waiting[0].offset <= high_watermark:
-                waiting.popleft().settle(error)
+        if role is not None and self.acks.unreplicated:
+            self.acks.settle_replicated(role)
         if self.on_change is not None:
             self.on_change()
         if self.readers.at_high_watermark:

@@ -137,7 +137,7 @@ def _if_it_raises(kind: type[Exception]) -> Look:
 
 
 def _while_a_produce_waits(seen: Callable[[], None], call: Callable[..., Any], partition: Partition, error: Any) -> Any:
-    if partition._waiting and error is ErrorCode.NOT_LEADER_OR_FOLLOWER:
+    if partition.acks.unreplicated and error is ErrorCode.NOT_LEADER_OR_FOLLOWER:
         seen()
     return call(partition, error)
 

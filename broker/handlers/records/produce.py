@@ -24,8 +24,8 @@ from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.handlers.records.joint_write import JointWrite
 from barnabas.broker.metadata.leader_hints import LeaderHints
+from barnabas.broker.partitions.acknowledgements import ACKS_ALL, error_after_append
 from barnabas.broker.partitions.first_records import LONGEST_HOLD
-from barnabas.broker.partitions.partition import ACKS_ALL
 from barnabas.broker.partitions.refused_batches import RefusedBatches
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.produce.delayed_produce import AwaitedOffset, PendingProduce
@@ -361,11 +361,11 @@ class ProduceHandler:
         pending: PendingProduce | None = None
         awaited: list[tuple[Partition, AwaitedOffset]] = []
         for partition, offset, answer in parts.appended if acks else ():
-            if not partition.acknowledges(offset, acks):
+            if not partition.acks.is_due(partition.leader, offset, acks):
                 pending = pending or PendingProduce(partial(self._reply, request, response))
                 awaited.append((partition, pending.await_offset(offset, answer)))
             elif acks == ACKS_ALL:
-                answer.error_code = partition.error_after_append()
+                answer.error_code = error_after_append(partition.leader)
         if pending is None:
             self._reply(request, response)
             return
@@ -373,7 +373,7 @@ class ProduceHandler:
         for partition, part in awaited:
             partition.await_acknowledgement(part, acks)
             # The wait after a partition's first record must not end in a timeout, or the producer would send it again.
-            if limit < 2 * LONGEST_HOLD and partition.holds_acknowledgements:
+            if limit < 2 * LONGEST_HOLD and partition.acks.are_held:
                 limit = 2 * LONGEST_HOLD
         if not pending.done:
             self._manager.wait_for_acknowledgement(pending, limit if limit > 0 else 0)

@@ -15,7 +15,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
-from barnabas.broker.partitions.partition import ACKS_ALL, NO_EPOCH
+from barnabas.broker.partitions.acknowledgements import ACKS_ALL, error_after_append
+from barnabas.broker.partitions.partition import NO_EPOCH
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.produce.delayed_produce import PendingProduce
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -129,8 +130,8 @@ class WriteTxnMarkersHandler:
         result = partition.append_marker(role, batch, manager.clock(), now_ms, transaction_version=version)
         manager.flusher.appended(partition, now_ms)
         offset = result.last_offset + 1
-        if partition.acknowledges(offset, ACKS_ALL):
-            answer.error_code = partition.error_after_append()
+        if partition.acks.is_due(partition.leader, offset, ACKS_ALL):
+            answer.error_code = error_after_append(partition.leader)
         else:
             partition.await_acknowledgement(pending.await_offset(offset, answer), ACKS_ALL)
 

@@ -9,8 +9,9 @@ from barnabas.broker.fetch.delayed_fetch import PendingFetch
 from barnabas.broker.fetch.fetch_session import FetchSessionCache, SessionPartition, TopicKey
 from barnabas.broker.fetch.replication_throttle import ReplicationThrottles
 from barnabas.broker.handlers.records.fetch import open_context, read_params
+from barnabas.broker.partitions.acknowledgements import ACKS_ALL, error_after_append
 from barnabas.broker.partitions.isr import IsrChange
-from barnabas.broker.partitions.partition import ACKS_ALL, Partition
+from barnabas.broker.partitions.partition import Partition
 from barnabas.broker.partitions.statistics import ReplicaStatistics
 from barnabas.broker.produce.delayed_produce import PendingProduce
 from barnabas.broker.replication.replica_fetcher import Diverged, Fetched, FetchLimits, OutOfRange, ReplicaFetcher
@@ -313,8 +314,8 @@ class Broker:
             if answer.error_code == ErrorCode.NONE:
                 self.simulation.acknowledged[index][result.first_offset] = value
 
-        if partition.acknowledges(result.last_offset + 1, ACKS_ALL):
-            answer.error_code = partition.error_after_append()
+        if partition.acks.is_due(partition.leader, result.last_offset + 1, ACKS_ALL):
+            answer.error_code = error_after_append(partition.leader)
             finished()
         else:
             pending = PendingProduce(finished)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.broker.partitions.partition import ACKS_ALL
+from barnabas.broker.partitions.acknowledgements import ACKS_ALL
 from barnabas.protocol.errors import ErrorCode
 from tests.support.nodes.broker_harness import BrokerHarness, batch, fetched, fill, produced, values
 

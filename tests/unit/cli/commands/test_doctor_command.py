@@ -204,7 +204,7 @@ def test_what_cannot_be_asked_is_a_finding_of_its_own(run: Run, cluster: FakeClu
         "may not look at everything",
         "the groups",
     ]
-    assert unseen[0].endswith(": t-0, the quorum")
+    assert unseen[0].endswith(": the end of t-0, the quorum")
 
 
 def test_a_cluster_that_does_not_answer(run: Run, cluster: FakeCluster) -> None:
