@@ -3,11 +3,15 @@
 import pytest
 
 from barnabas.connect.client import ConnectClient
+from barnabas.kube.api.objects import SECRET
 from barnabas.kube.connect import workers
 from barnabas.kube.connect.connectors import Connectors
 from barnabas.kube.connect.spec import CONNECTOR
+from barnabas.kube.entities.secrets import texts_in
+from barnabas.runtime.settings.properties import parse_properties
 from barnabas.testing import kafka
-from tests.support.kube.entities import HOME, resource, world_of
+from tests.support.deploy.services import service, url_of
+from tests.support.kube.entities import HOME, resource, secret, world_of
 
 pytestmark = pytest.mark.cluster
 
@@ -41,3 +45,33 @@ async def test_a_connector_follows_its_resource(running, monkeypatch, tmp_path):
         await world.until(lambda: not world.live(item)["metadata"].get("annotations"))
         await world.delete(item)
         assert await client.connectors() == {}
+
+
+async def test_the_operator_and_kafkas_users_reach_new_workers_by_tls(monkeypatch, tmp_path):
+    monkeypatch.setattr(workers, "FOLDER", str(tmp_path))
+    with kafka(secure=True) as running:
+        access = running.access
+        spec = {
+            "bootstrapServers": running.bootstrap,
+            "tls": {"trustedCertificates": [{"secretName": "login", "certificate": "ca.crt"}]},
+            "authentication": {
+                "type": access.barnabas["sasl_mechanism"].lower(),
+                "username": access.username,
+                "passwordSecret": {"secretName": "login"},
+            },
+        }
+        async with world_of(running, monkeypatch, workers.ConnectClusters, Connectors) as world:
+            world.api.put(secret("login", {"password": access.password, "ca.crt": access.authority.read_text()}))
+            await world.put(resource("KafkaConnect", "shop", **spec), "PodsNotReady")
+            files = texts_in(world.api.get(SECRET, HOME, "shop-connect-config"))
+            for name, text in files.items():
+                (tmp_path / name).write_text(text)
+            settings = {each.name: each.value for each in parse_properties(files["service.properties"])[0]}
+            settings |= {"listeners": "https://127.0.0.1:0", "http.listener": "none"}
+            with service("connect", tmp_path, settings) as process:
+                url = url_of(process).replace("127.0.0.1", "localhost")
+                monkeypatch.setattr(workers, "url_of", lambda _, encrypts: url)
+                await world.put(resource("KafkaConnector", "bad", **{"class": "Nothing"}), "InvalidConfig")
+                trusted = texts_in(world.api.get(SECRET, HOME, "shop-connect-api-cert"))["ca.crt"]
+                client = ConnectClient(url, login=access.user_info, tls={"ssl_cafile": trusted})
+                assert "applies_acls" in await client.ask("GET")
