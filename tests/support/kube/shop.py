@@ -116,8 +116,11 @@ class Shop:
         return [each for each in self.plane.audited() if each["user"]["username"].endswith(OPERATOR)]
 
     def forbidden(self) -> list[str]:
+        """What the operator's roles lack. A namespace that is being deleted refuses everybody."""
         return [
-            f"{each['verb']} {each['requestURI']}" for each in self.requests() if each["responseStatus"]["code"] == 403
+            f"{each['verb']} {each['requestURI']}"
+            for each in self.requests()
+            if each["responseStatus"]["code"] == 403 and "NamespaceTerminating" not in str(each["responseStatus"])
         ]
 
     def ask(self, *words: str) -> Any:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import nullcontext
 from typing import Any, TypeVar
 from urllib.parse import parse_qs, unquote
 
@@ -100,6 +101,7 @@ class MemoryConnections:
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.broken: ClientError | None = None
         self._handle = handler(Api(MemoryLog(), Library()), 100_000)
+        monkeypatch.setattr("barnabas.registry.rest.api.audit", lambda *_: nullcontext())  # it would join the output
         monkeypatch.setattr(Asking, "_ask_once", lambda _, *request: self._answer(*request))
 
     async def _answer(self, node: object, method: str, target: str, body: bytes, deadline: float) -> tuple[int, bytes]:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import fcntl
 import json
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 
@@ -59,7 +58,6 @@ def test_the_development_cluster_of_this_directory(tmp_path: Path, monkeypatch: 
 
 def test_a_deletion_is_asked_about(run: Run, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     MemoryConnections(monkeypatch)
-    monkeypatch.setattr("barnabas.registry.rest.api.audit", Mock())  # this registry shares the command's output
     schema = tmp_path / "a.avsc"
     schema.write_text('"int"')
     assert run("schema", "register", "a", str(schema)).code == 0
