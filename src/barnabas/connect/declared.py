@@ -91,7 +91,7 @@ class Workers(ConnectClient):
             await self.change_state(name, plan.action)
 
     async def _configure(self, name: str, config: Mapping[str, str], first_state: str | None) -> None:
-        sent = with_digest(config) if Masker(config).with_secrets() else config
+        sent = with_digest(config) if MASK in str(Masker(config).masked()) else config
         if first_state in ("paused", "stopped"):
             answer = await self.create(name, sent, initial_state=first_state.upper())
         else:

@@ -27,17 +27,14 @@ from barnabas.registry.settings import (
     security_of_store,
 )
 from barnabas.runtime.failure import NodeFailure
-from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.runtime.settings.settings import SettingsError
 from barnabas.runtime.tls import TlsListener
 from barnabas.service.access.brokers import Brokers
 from barnabas.service.access.credentials import check_kafka_login
-from barnabas.service.own_topics import is_service_topic
 from barnabas.service.program import Service, run_service
+from barnabas.service.renamed_topics import mark_if_empty
 from barnabas.service.sources import process_settings, refuse_two_spellings
-
-log = get_logger("barnabas.registry.process")
 
 
 def run(config: Path, overrides: Sequence[str], *, channel: int | None = None) -> int:
@@ -84,8 +81,6 @@ def _prepare(config: Path, given: Mapping[str, str]) -> Service:
 async def _running(
     settings: RegistrySettings, security: SecuritySettings, metrics: Metrics, tls: TlsListener | None
 ) -> AsyncIterator[str]:
-    if not is_service_topic(settings.topic):
-        log.warning("other services do not know this topic by its name; keep them out with ACLs", topic=settings.topic)
     try:
         async with (
             Cluster(settings.bootstrap, client_id="barnabas-registry", **security) as cluster,
@@ -94,6 +89,8 @@ async def _running(
             client = {"client_id": cluster.client_id, **security}
             brokers = Brokers(settings.bootstrap, client) if settings.has_kafka_login else None
             run = partial(run_registry, settings, cluster, TcpNetwork(), tls=tls, metrics=metrics, brokers=brokers)
-            yield await nursery.start(run)
+            url = await nursery.start(run)
+            await mark_if_empty(cluster, settings.topic, "schemas")
+            yield url
     except ClientError as error:
         raise NodeFailure(f"the registry cannot run: {error}") from None

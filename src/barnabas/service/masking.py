@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import count
 from typing import Final
 from urllib.parse import quote, unquote
 
@@ -59,6 +60,7 @@ _AROUND_REFERENCES: Final = {
 """The forms in which a secret setting has nothing secret beside its references, by the end of its name."""
 _SCHEME: Final = re.compile(r"^(?:Bearer|Basic|Token|ApiKey) ", re.IGNORECASE)
 _SHORTEST: Final = 3
+_SALTED: Final = re.compile(r"(.*?\.with\.salt\.)(.+)", re.DOTALL)
 
 
 class Masker:
@@ -73,7 +75,8 @@ class Masker:
         return name in self._declared or is_secret_name(name)
 
     def masked(self) -> dict[str, str]:
-        return {name: _with_masks(value, self._spans(name, value)) for name, value in self.config.items()}
+        names = shown_names(self.config)
+        return {names[name]: _with_masks(value, self._spans(name, value)) for name, value in self.config.items()}
 
     def with_secrets(self) -> set[str]:
         """The settings that have a secret in them, or a mask."""
@@ -81,7 +84,7 @@ class Masker:
 
     def secrets(self) -> set[str]:
         """Each in all forms in which a message may quote it."""
-        found: list[str] = []
+        found = [salted[2] for name in self.config if MASK not in name and (salted := _SALTED.fullmatch(name))]
         for name, value in self.config.items():
             if spans := self._spans(name, value):
                 parts = [value[start:end] for start, end in (*spans, *_spans_in(value))]
@@ -89,6 +92,13 @@ class Masker:
                 found += [value.partition(":")[2]] if self.is_secret(name) else []
         secrets = (each for each in map(str.strip, found) if len(each) >= _SHORTEST and not _is_public(_blanked(each)))
         return {form for secret in secrets if secret != MASK for form in forms_of(secret)}
+
+    def references(self) -> Iterator[tuple[str, bool]]:
+        """Each reference to a config provider, and whether it stands in the place of a secret."""
+        for name, value in self.config.items():
+            spans = self._spans(name, _blanked(value).replace(_BLANK, "x")) if "${" in value else []
+            for found in _REFERENCE.finditer(value):
+                yield found[0], any(start <= found.start() < end for start, end in spans)
 
     def scrubbed(self, text: str) -> str:
         return scrubbed(text, self.secrets())
@@ -100,6 +110,16 @@ class Masker:
             only_refers = _BLANK in blanked and any(form.fullmatch(blanked) for form in forms)
             return [] if only_refers or _is_public(blanked) else [(0, len(value))]
         return [] if _OF_FIELDS.fullmatch(name) else sorted(_spans_in(value))
+
+
+def shown_names(config: Mapping[str, str]) -> dict[str, str]:
+    """Debezium's settings have a hash's salt in their names. A number keeps apart those that differ only in it."""
+    names, numbers = {name: name for name in config}, count()
+    for name in sorted(config, key=lambda name: str(config[name])):
+        if MASK not in name and (salted := _SALTED.fullmatch(name)):
+            numbered = (f"{salted[1]}{MASK}{number or ''}" for number in numbers)
+            names[name] = next(each for each in numbered if each not in config)
+    return names
 
 
 def is_secret_name(name: str) -> bool:

@@ -3,13 +3,34 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from typing import Final
 
 _NAMES: Final = re.compile(
     r"_schemas|_barnabas-(?:sql|connect|registry)-.*|_confluent-ksql-.*"
     r"|(?:_|docker-)?connect-(?:cluster-)?(?:configs?|offsets|status)|mm2-(?:configs|offsets|status)\..*\.internal"
 )
-_CONFIG: Final = re.compile(rb'\{\s*"properties"\s*:\s*\{')
+MARKS: Final = {
+    "schemas": b'{"keytype":"NOOP","magic":0}',
+    "config": b"target-state-_barnabas-mark",
+    "offset": b'["_barnabas-mark",{}]',
+    "status": b"status-connector-_barnabas-mark",
+}
+"""For each kind of topic, the key of a tombstone that changes nothing, also for Java's services."""
+_FORMS: Final = tuple(
+    (re.compile(key), re.compile(value))
+    for key, value in (
+        (rb'\{(?=.*"magic": ?\d).*"keytype": ?"[A-Z_]+"', rb""),
+        (rb"connector-|task-", rb'\{\s*"properties"\s*:\s*\{'),
+        (rb"session-key$", rb'\{.*"algorithm"'),
+        (rb"commit-|tasks-fencing-", rb'\{"(?:tasks|task-count)":\d+\}$'),
+        (rb"target-state-|restart-connector-", rb'\{.*"(?:state\.v2|only-failed)"'),
+        (rb"status-(?:connector|task|topic)-", rb'\{.*"(?:worker_id|discoverTimestamp)"'),
+    )
+)
+"""How keys and their values begin."""
+_OFFSET: Final = re.compile(rb'\["[^"]+",\{.*\}\]$')
+_ANY_KEY: Final = re.compile(b"|".join([_OFFSET.pattern, *(key.pattern for key, _ in _FORMS)]))
 
 
 def is_service_topic(topic: str) -> bool:
@@ -17,8 +38,12 @@ def is_service_topic(topic: str) -> bool:
     return _NAMES.fullmatch(topic) is not None
 
 
-def is_connector_config(key: bytes | None, value: bytes | None) -> bool:
-    """Whether a record is one of Connect's config topic, which may have any name, or may have been copied."""
-    if key == b"session-key":
-        return b'"algorithm"' in (value or b"")
-    return (key or b"").startswith((b"connector-", b"task-")) and _CONFIG.match(value or b"") is not None
+def has_service_records(keys: Iterable[bytes | None], values: Iterable[bytes | None], *, offsets: bool = True) -> bool:
+    """Whether any is in the format of the registry or of Connect. `offsets`: those of sources count too."""
+    return any(
+        key in MARKS.values()
+        or (offsets and _OFFSET.match(key) and (value or b"").startswith(b"{"))
+        or any(of_key.match(key) and of_value.match(value or b"") for of_key, of_value in _FORMS)
+        for key, value in zip(keys, values, strict=True)
+        if key and _ANY_KEY.match(key)
+    )

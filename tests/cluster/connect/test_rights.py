@@ -1,5 +1,6 @@
 """A Kafka user gets no more through a connector than from the brokers, although the worker may do everything."""
 
+import shutil
 from collections import defaultdict
 from types import SimpleNamespace
 
@@ -7,18 +8,24 @@ import pytest
 
 from barnabas import testing
 from barnabas.client import Acl, NewTopic
-from barnabas.client.blocking import Admin
+from barnabas.client.blocking import Admin, Producer
+from barnabas.client.network.http_endpoint import HttpEndpoint
 from barnabas.connect import Settings, Sink, Source, SourceRecord
 from barnabas.connect.runtime.plan import OWNER
+from barnabas.operations.doctor.services import check_services
 from barnabas.protocol.acls import AclFilter
 from barnabas.service.access import owners
+from barnabas.sql.engine.refusals import Refused
 from tests.support.connect.workers import STRINGS, Rest, worker_in_thread
 from tests.support.console.browser import Browser
 from tests.support.console.running import running_console
+from tests.support.sql.engines import Sql, engine_on
 from tests.support.waiting import eventually
 
 SEEN = defaultdict(set)
 """The topics of the partitions that each sink has got."""
+READ = defaultdict(set)
+"""The topics of the records that each sink has got."""
 SINK = {"connector.class": "Collect", "consumer.override.metadata.max.age.ms": "100"}
 READER = SINK | {"topics": "shop.a"}
 WRITER = {"connector.class": "Greet", "topic": "out.a"}
@@ -29,11 +36,12 @@ class Collect(Sink[Settings]):
         SEEN[self.context.connector].update(topic for topic, _ in places)
 
     def put(self, records):
-        pass
+        READ[self.context.connector].update(record.topic for record in records)
 
 
 class GreetSettings(Settings):
     topic: str
+    password: str = ""
 
 
 class Greet(Source[GreetSettings]):
@@ -78,7 +86,7 @@ def site(tmp_path_factory):
             "authentication.method": "BASIC",
             "barnabas.connect.restart.enable": "false",
             "barnabas.connect.allowed.paths": str(folder),
-            "barnabas.connect.open.topics": "_schemas",
+            "barnabas.connect.open.topics": "_schemas,odd.opened",
             "config.providers": "dir",
             "config.providers.dir.class": "DirectoryConfigProvider",
         }
@@ -124,7 +132,7 @@ def test_only_an_administrator_uses_the_workers_files_and_providers(site):
 
 
 def test_a_pattern_matches_only_what_the_owner_may_read_also_later(site):
-    forged = {OWNER: '{"name":"anna","pinned":[[3,2,"payroll"]]}'}
+    forged = {OWNER: "worker"}
     answer = site.anna.configure("shop-all", SINK | forged | {"topics.regex": "shop.*|pay.*"})
     assert OWNER not in answer["config"]
     eventually(lambda: SEEN["shop-all"])
@@ -219,3 +227,117 @@ def test_the_console_lends_a_kafka_user_no_rights_of_a_worker_with_a_users_file(
                 browser.log_in("anna", "right")
                 browser.get("/connectors", status)
                 browser.get("/do/connector-create", status, **{"class": "HttpSink"})
+
+
+def test_a_right_that_the_worker_cannot_follow_creates_nothing(site):
+    site.admin.create_acls([Acl("topic", "near", "User:anna", "read", host="127.0.0.1")])
+    config = SINK | {"topics": "near"}
+    eventually(lambda: site.admin.describe_acls(AclFilter(name="near")))
+    answer = site.anna.put("/connectors/shop-near/config", json=config)
+    assert (answer.status_code, "all hosts" in answer.text) == (403, True)
+
+
+def test_only_the_owner_and_administrators_keep_a_stored_secret(site):
+    path, config = "/connectors/shop-secret/config", WRITER | {"password": "sesame"}
+    site.anna.ok("POST", "/connectors", {"name": "shop-secret", "config": config, "initial_state": "STOPPED"})
+    shown = site.ben.ok("GET", path)
+    for answer in (
+        site.ben.patch(path, json={"topic": "out.b"}),
+        site.ben.put(path, json=shown),
+        site.ben.put("/connector-plugins/Greet/config/validate", json=shown),
+    ):
+        assert (answer.status_code, "give the secret" in answer.text) == (400, True)
+    site.boss.ok("PUT", path, shown)
+    site.anna.ok("PUT", path, shown)
+    site.ben.ok("PATCH", path, {"password": "his own"})
+    assert site.anna.put(path, json=shown).status_code == 400
+
+
+async def test_an_administrator_hands_a_connector_to_the_worker_and_doctor_says_so(site):
+    async def noted():
+        endpoint = HttpEndpoint(site.boss.url, f"{access.username}:{access.password}", None, "")
+        (report,) = await check_services([("connect", endpoint)], 60)
+        return "shop-handed" in str([each for each in report.findings if each.check == "no-owner"])
+
+    path, access = "/connectors/shop-handed", site.kafka.access
+    for name in site.boss.ok("GET", "/connectors"):
+        site.boss.ok("DELETE", f"/connectors/{name}")
+    site.anna.configure("shop-handed", READER)
+    assert OWNER in site.boss.patch(f"{path}/config", json={"topics": "payroll"}).text
+    assert (site.boss.ok("GET", f"{path}/status")["owner"], await noted()) == ("anna", False)
+    site.boss.ok("PATCH", f"{path}/config", {"topics": "payroll", OWNER: "worker"})
+    eventually(lambda: "payroll" in SEEN["shop-handed"])
+    assert await noted()
+
+
+async def test_sql_shows_an_owner_her_connectors(site, tmp_path):
+    access = site.kafka.access
+    site.boss.configure("not-hers", READER)
+    connect = {"url": site.boss.url, "login": f"{access.username}:{access.password}"}
+    async with engine_on(site.kafka.bootstrap, tmp_path, security=access.barnabas, connect=connect) as sql:
+        anna = Sql(sql.engine, await sql.engine.log_in("anna", "right"))
+        text = "CREATE SOURCE CONNECTOR `shop-sql` WITH ('connector.class'='Greet', 'topic'='out.a', 'password'='%s');"
+        assert (await anna.run(text % "sesame"))["statementText"] == text % "[hidden]"
+        names = {each["name"] for each in (await anna.run("SHOW CONNECTORS;"))["connectors"]}
+        assert names & {"shop-sql", "not-hers"} == {"shop-sql"}
+
+
+@pytest.fixture(scope="module")
+def renamed(site):
+    """The topics of a worker that never had a connector, and of a registry. Those that follow are open."""
+    kafka, topics = site.kafka, {f"{kind}.storage.topic": f"odd.{kind}" for kind in ("config", "offset", "status")}
+    sizes = {name.replace("topic", "replication.factor"): "1" for name in topics} | {"offset.storage.partitions": "2"}
+    settings = {"bootstrap.servers": kafka.bootstrap, "group.id": "odd"} | topics | sizes
+    with worker_in_thread(kafka.access.service_settings() | settings):
+        pass
+    with Producer(kafka.bootstrap, **kafka.access.barnabas) as producer:
+        for topic, policy in ("odd.schemas", "compact"), ("odd.opened", "compact"), ("odd.events", "delete"):
+            site.admin.create_topics([NewTopic(topic, 1, 1, {"cleanup.policy": policy})])
+            producer.send(topic, b"sesame", key=b'{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}')
+    return [*topics.values(), "odd.schemas"]
+
+
+def test_renamed_topics_are_closed_to_connectors(site, renamed):
+    site.boss.configure("odd-all", SINK | {"topics.regex": "odd.*"})
+    configs = {f"from-{topic}": SINK | {"topics": topic} for topic in renamed} | {"to-odd": routed_to(renamed[0])}
+    for name, config in configs.items():
+        site.boss.configure(name, config)
+    for name in configs:
+        assert "barnabas.connect.open.topics" in str(site.boss.wait_for(name, "RUNNING", "FAILED"))
+        assert not READ[name]
+    eventually(lambda: len(READ["odd-all"]) > 1)
+    assert READ["odd-all"] == {"odd.opened", "odd.events"}
+
+
+def test_renamed_topics_are_not_mirrored(site, renamed):
+    def copied(topic):
+        return getattr(site.admin.list_offsets({(f"a.{topic}", 0): "latest"})[f"a.{topic}", 0], "offset", 0)
+
+    login = site.kafka.access.service_settings() | {"bootstrap.servers": site.kafka.bootstrap}
+    config = {f"{side}.cluster.{name}": value for side in ("source", "target") for name, value in login.items()}
+    config |= {"connector.class": "MirrorSourceConnector", "source.cluster.alias": "a", "replication.factor": "1"}
+    config |= {"topics": "odd.schemas,odd.opened", "emit.offset-syncs.enabled": "false"}
+    for name, path in config.items():
+        if name.endswith(".location"):
+            config[name] = shutil.copy(path, site.folder)
+    site.boss.configure("odd-mirror", config)
+    eventually(lambda: copied("odd.opened"))
+    assert not copied("odd.schemas")
+
+
+async def test_renamed_topics_are_closed_to_sql(site, renamed, tmp_path):
+    async with engine_on(site.kafka.bootstrap, tmp_path, security=site.kafka.access.barnabas) as sql:
+        declare = "CREATE STREAM s (a STRING) WITH (kafka_topic='%s', value_format='KAFKA');"
+        for topic in renamed:
+            for ask, text in (sql.run, declare), (sql.rows, "SELECT * FROM `%s`;"), (sql.rows, "PRINT '%s' LIMIT 0;"):
+                with pytest.raises(Refused, match="belongs to a service"):
+                    await ask(text % topic)
+        await sql.run(declare % "odd.events")
+        with pytest.raises(Refused, match="belongs to a service"):
+            await sql.run("CREATE STREAM t WITH (kafka_topic='odd.config') AS SELECT * FROM s;")
+
+
+def test_renamed_topics_are_closed_to_the_console(site, renamed):
+    with running_console(site.kafka.bootstrap, security=site.kafka.access.barnabas) as url, Browser(url) as browser:
+        assert "sesame" not in browser.get("/topics/odd.schemas/records").text
+        assert "belongs to a service" in browser.preview("record-produce", 403, topic="odd.config", value="a").text

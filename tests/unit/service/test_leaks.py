@@ -6,10 +6,13 @@ from unittest.mock import AsyncMock
 import pytest
 import trio
 
-from barnabas.connect.herder.rights import Rights
-from barnabas.connect.runtime.plan import owner_of, with_owner
+from barnabas.connect import SettingError
+from barnabas.connect.runtime.plugins import Plugins
+from barnabas.connect.runtime.secrets import Secrets
+from barnabas.operations.declared.connector_plans import plan_connector, with_digest
+from barnabas.operations.declared.declaration import WantedConnector
+from barnabas.operations.declared.state import RealConnector
 from barnabas.runtime.settings.provided_values import hidden, note_provided
-from barnabas.service.access.owners import Owner
 from barnabas.service.access.permissions import AccessError
 from barnabas.service.masking import MASK, Masker
 from barnabas.sql.engine.refusals import Refused, forbidden
@@ -17,14 +20,9 @@ from barnabas.sql.engine.sizes import split_within
 from barnabas.sql.engine.users import Users
 from barnabas.sql.engine.visibility import plan_for
 from barnabas.sql.errors import SqlError
+from barnabas.sql.language.masking import masked_statement
 from barnabas.sql.language.parser import parse
 from barnabas.sql.rest.calls import failure_of
-
-
-def test_an_administrators_edit_keeps_the_owner():
-    before = SimpleNamespace(config=with_owner({}, Owner("anna")))
-    config, _ = trio.run(Rights(AsyncMock(), AsyncMock(), is_limited=False).validated, {}, before)
-    assert owner_of(config) == Owner("anna")
 
 
 def test_a_short_provided_value_is_hidden_next_to_a_letter():
@@ -78,3 +76,40 @@ def test_a_refused_pull_query_names_no_hidden_topic():
     with pytest.raises(Refused) as refusal:
         trio.run(Users(None, None, None).require_read, user, "payroll")
     assert "payroll" not in refusal.value.message
+
+
+@pytest.mark.parametrize(
+    ("name", "value"), [("password", "n"), ("password", "4711"), ("url", "q7"), ("url", "sesame"), ("url", "env")]
+)
+def test_a_connectors_error_has_none_of_its_provided_values(name, value):
+    note_provided("${env:A}", value)
+    note_provided("${env:N}", "1")
+    secrets = Secrets({name: "${env:A}", "tasks.max": "${env:N}"}, Plugins())
+    assert secrets.scrubbed(f"401: {value}, bot{value}x") == "401: ${env:A}, bot${env:A}x"
+
+
+SALTED = {"name": "a"} | {f"column.mask.hash.v2.SHA-256.with.salt.sesame{n}": f"t.c{n}" for n in (2, 1)}
+
+
+def test_a_salt_is_masked_and_outlives_a_round_trip():
+    secrets = Secrets(SALTED, Plugins())
+    shown = secrets.masked()
+    statement = masked_statement(f"CREATE SOURCE CONNECTOR a WITH ('{min(SALTED)}'='t.c');")
+    assert "sesame" not in f"{shown} {secrets.scrubbed(str(SALTED))} {statement}"
+    assert Masker(shown).masked() == shown
+    assert list(secrets.restored(shown).items()) == list(SALTED.items())
+    with pytest.raises(SettingError, match="give the secret"):
+        Secrets({}, Plugins()).restored(shown)
+
+
+def test_apply_sees_a_new_salt_and_shows_none():
+    def plan(config, real):
+        return plan_connector(WantedConnector(config, None), real, reset_secrets=False)
+
+    real, exported = RealConnector(Masker(with_digest(SALTED)).masked(), "running"), Masker(SALTED).masked()
+    for unchanged in (real, RealConnector(SALTED, "running")):
+        assert plan(SALTED, unchanged).config is plan(exported, unchanged).config is None
+        new = {name.replace("sesame1", "sesame3"): value for name, value in SALTED.items()}
+        assert plan(new, unchanged).config == new
+        assert "sesame" not in str(plan(new, unchanged).changes)
+    assert plan(exported, None).refusals

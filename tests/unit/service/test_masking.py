@@ -8,7 +8,7 @@ from barnabas.connect.runtime.secrets import Secrets
 from barnabas.console.properties import HIDDEN, read_settings
 from barnabas.runtime.settings.settings import SettingsError
 from barnabas.service.masking import MASK, Masker
-from barnabas.service.own_topics import is_connector_config, is_service_topic
+from barnabas.service.own_topics import has_service_records, is_service_topic
 
 PLACES = [
     *((name, "%s") for name in ("db.password", "gcs.credentials.json", "azure.connection.string", "mail.pass")),
@@ -79,5 +79,7 @@ def test_a_pattern_that_can_hide_nothing_is_refused(pattern):
 def test_the_topics_of_services_are_told_from_those_of_users():
     closed = ["_schemas", "connect-configs", "connect-cluster-status", "_barnabas-sql-default__command_topic"]
     assert list(filter(is_service_topic, [*closed, "connect-test", "car-connect-status", "schemas"])) == closed
-    assert is_connector_config(b"task-a-0", b'{"properties":{"a":"b"}}')
-    assert not is_connector_config(b"task-1", b'{"title":"wash up"}')
+    assert has_service_records([b"task-a-0"], [b'{"properties":{"a":"b"}}'])
+    assert not has_service_records([b"task-1", b"task-2", None], [b'{"title":"wash up"}', None, b""])
+    offset = [b'["a",{"file":"b"}]'], [b'{"position":1}']
+    assert (has_service_records(*offset), has_service_records(*offset, offsets=False)) == (True, False)

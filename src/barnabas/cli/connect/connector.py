@@ -85,6 +85,8 @@ def status(name: _Name, as_json: AsJson = False, url: Url = None, authority: Aut
         show_json(found)
     else:
         show_table(("PART", "STATE", "WORKER"), [(part, job["state"], job["worker_id"]) for part, job in jobs.items()])
+        if "owner" in found:
+            typer.echo(on_one_line(f"It has the rights of {found['owner'] or 'the worker'}."))
         for part, job in jobs.items():
             if job.get("trace"):
                 typer.echo(

@@ -14,7 +14,7 @@ from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import UsageError
 from barnabas.cli.terminal.output import show_json, show_table
 from barnabas.cli.terminal.wrapping import say
-from barnabas.operations.access.users import is_super_user, remove_passwords
+from barnabas.operations.access.users import WHAT_REMAINS, is_super_user, remove_passwords
 
 if TYPE_CHECKING:
     from barnabas.client import Admin
@@ -78,7 +78,7 @@ def remove(name: _Name, yes: Yes = False, as_json: AsJson = False, *, access: Ac
 
     confirm(access, f"Remove the passwords of user {name}", "Its clients can no longer log in.", yes=yes)
     removed = with_admin(access, lambda admin: remove_passwords(admin, name))
-    _show(name, removed, f"user {name} has no password any more", as_json=as_json)
+    _show(name, removed, f"user {name} has no password any more\n{WHAT_REMAINS}", as_json=as_json)
 
 
 def _show(name: str, mechanisms: list[str], text: str, *, as_json: bool) -> None:

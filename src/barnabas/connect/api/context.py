@@ -93,8 +93,11 @@ class Context(Protocol):
         """`path` without symbolic links. Raises FatalError if the worker's file does not allow it."""
         ...
 
-    def why_closed(self, topic: str, cluster_id: str | None) -> str | None:
-        """For a connector with Kafka clients of its own: why it must leave this topic of a service alone, or None."""
+    def why_closed(self, topic: str, cluster_id: str | None, is_recognised: bool = False) -> str | None:
+        """For a connector with Kafka clients of its own: why it must leave this topic of a service alone, or None.
+
+        `is_recognised` says that its records have shown it to be a service's, whatever its name.
+        """
         ...
 
     def request_split(self) -> None:

@@ -33,7 +33,8 @@ from barnabas.protocol.acls import AclOperation
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.callers import NOBODY, Caller
 from barnabas.service.changes import Changes
-from barnabas.service.own_topics import is_service_topic
+from barnabas.service.masking import shown_names
+from barnabas.service.renamed_topics import mark_if_empty
 from barnabas.service.topic_log import Log, MemoryLog, TopicLog
 
 log = get_logger("barnabas.connect.herder")
@@ -63,16 +64,17 @@ class Herder:
             parts = _parts_of(worker, settings, worker_id, cluster)
             herder = cls(parts, settings, (await cluster.refresh()).cluster_id)
             async with Background() as nursery:
-                await herder._start(nursery)
+                await herder._start(nursery, cluster)
                 yield herder
 
-    async def _start(self, nursery: trio.Nursery) -> None:
+    async def _start(self, nursery: trio.Nursery, cluster: Cluster) -> None:
         self.worker.note_cluster_id(self.cluster_id)
-        if (topic := self.settings.config_storage_topic) and not is_service_topic(topic):
-            log.warning("other services do not know this topic by its name; keep them out with ACLs", topic=topic)
         await self.worker.create_offsets_topic()
         await nursery.start(self._configs.follow)
         await nursery.start(self._parts.board.follow)
+        for kind in ("config", "offset", "status"):
+            if self.settings.group() and (topic := getattr(self.worker.settings, f"{kind}_storage_topic")):
+                await mark_if_empty(cluster, topic, kind)
         self._configs.on_record = self._obey
         nursery.start_soon(self._runner.run)
         nursery.start_soon(self._parts.board.publish)
@@ -171,7 +173,8 @@ class Herder:
         before = decisions.existing(self.known_state, name)
         if changes.get("name", name) != name:
             raise BadRequest("The name of a connector cannot be changed")
-        patched = {**await self.worker.masked(before.config), **changes}
+        salted = {shown: None for real, shown in shown_names(before.config).items() if real in changes}
+        patched = {**await self.worker.masked(before.config), **salted, **changes}
         whole = await self._checked({key: value for key, value in patched.items() if value is not None}, before, rights)
         await self._configs.write(partial(decisions.put, name, whole, before))
         return whole, before
@@ -181,7 +184,7 @@ class Herder:
         if "connector.class" not in config:
             raise BadRequest("Connector config contains no connector type")
         try:
-            config = await self.worker.unmasked(config, before.config if before else {})
+            config = await rights.unmasked(config, before)
         except SettingError as error:
             raise _invalid([error]) from None
         config, validation = await rights.validated(config, before)

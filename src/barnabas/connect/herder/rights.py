@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Final
 
+from barnabas.connect.api import MASK, SettingError
 from barnabas.connect.herder.config_records import Config
 from barnabas.connect.herder.config_state import Connector
-from barnabas.connect.runtime.needs import Needs, to_create, to_use_name
-from barnabas.connect.runtime.plan import owner_of, with_owner
+from barnabas.connect.runtime.needs import Needs, to_use_name
+from barnabas.connect.runtime.plan import OWNER, owner_of, with_owner
 from barnabas.connect.runtime.validation import Validation
 from barnabas.connect.runtime.worker import Worker
 from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.callers import Caller
-from barnabas.service.access.owners import ADMINISTER, Owner
+from barnabas.service.access.owners import ADMINISTER, Owner, OwnerRights
 from barnabas.service.access.permissions import AccessError, on_topic
 
 
@@ -46,32 +47,43 @@ class Rights:
 
     async def _covers(self, connector: Connector) -> bool:
         """Topics that are not known yet are sure to be allowed only to the owner."""
-        needs, owner = await self._worker.needs(connector.config), owner_of(connector.config)
-        is_own = owner is not None and owner.name == self._caller.name
+        needs, is_own = await self._worker.needs(connector.config), self._owns(connector)
         if needs is None:
             return is_own
         return (needs.is_complete or is_own) and await self._caller.granted(needs.permissions) == needs.permissions
 
+    def _owns(self, connector: Connector) -> bool:
+        owner = owner_of(connector.config)
+        return owner is not None and owner.name == self._caller.name
+
+    async def unmasked(self, config: Config, before: Connector | None) -> dict[str, str]:
+        """With the stored secrets in place of masks. Raises SettingError."""
+        whole = await self._worker.unmasked(config, before.config if before else {})
+        if before is not None and self.is_limited and not self._owns(before):
+            for name in config:
+                if config[name] != whole.get(name):
+                    raise SettingError(name, f"{MASK} keeps it only for the owner and administrators: give the secret")
+        return whole
+
     async def validated(self, config: Config, before: Connector | None) -> tuple[Config, Validation]:
         """Also returns the config to store. No plugin tries it out before the caller is authorised."""
         owner = Owner(self._caller.name or "") if self.is_limited else owner_of(before.config if before else {})
+        if not self.is_limited and config.get(OWNER) == "worker":
+            owner = None
 
         async def authorise(needs: Needs) -> None:
             nonlocal owner
             await self._caller.require(needs.permissions)
             if owner is not None and self.is_limited:
-                owner = await self._owner(owner.name, needs)
+                owner = await self._worker.owners.owner(owner.name, needs.permissions)
+                return
+            try:
+                await OwnerRights(self._worker.owners, owner).require(needs.permissions)
+            except AccessError as error:
+                raise AccessError(403, f"{error} To run it with the worker's rights, add {OWNER}=worker.") from None
 
         validation = await self._worker.validate(with_owner(config, owner), authorise)
         return with_owner(config, owner), validation
-
-    async def _owner(self, name: str, needs: Needs) -> Owner:
-        wanted = needs.permissions.union(*map(to_create, needs.written))
-        owner = await self._worker.owners.owner(name, lambda: self._caller.granted(wanted))
-        if not (needs.is_complete or self._worker.owners.sees_acls):
-            why = "This connector chooses topics as it runs. To check them, the worker needs DESCRIBE on the cluster."
-            raise AccessError(403, why)
-        return owner
 
     async def topics(self, operation: AclOperation, topics: Iterable[str]) -> set[str]:
         """Those on which the caller has this permission."""

@@ -16,6 +16,7 @@ from barnabas.connect.herder.refusals import BadRequest, Forbidden, NotFound
 from barnabas.connect.herder.rights import Rights
 from barnabas.connect.herder.statuses import Status
 from barnabas.connect.rest.calls import Answer, Call, Handler, changes_of, config_of
+from barnabas.connect.runtime.plan import owner_of
 from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.permissions import on_topic
 
@@ -32,9 +33,7 @@ async def list_connectors(call: Call) -> Answer:
     connectors = {name: each for name, each in visible.items() if name in now and now[name].version == each.version}
     if not wanted:
         return Answer(200, sorted(connectors))
-    expanded = {
-        name: {"status": _status(call.herder, name)} if "status" in wanted else {} for name in sorted(connectors)
-    }
+    expanded = {name: {"status": _status(call, name)} if "status" in wanted else {} for name in sorted(connectors)}
     if "info" in wanted:
         for name, connector in connectors.items():
             expanded[name]["info"] = await _info(call.herder, name, connector.config, connector)
@@ -124,7 +123,7 @@ def _task_id(name: str, task: int) -> Json:
 
 async def show_status(call: Call) -> Answer:
     existing(await _state(call), call.name, "No status found for connector {}")
-    return Answer(200, _status(call.herder, call.name))
+    return Answer(200, _status(call, call.name))
 
 
 async def show_task_status(call: Call) -> Answer:
@@ -143,7 +142,7 @@ async def change_target(target: Target, call: Call) -> Answer:
 async def restart(call: Call) -> Answer:
     request = Restart(call.flag("includeTasks"), call.flag("onlyFailed"))
     existing(await _state(call), call.name, "Unknown connector: {}")
-    plan = _status(call.herder, call.name, request)
+    plan = _status(call, call.name, request)
     await call.herder.restart(call.name, request, call.caller)
     return Answer(204) if request == Restart() else Answer(202, plan)
 
@@ -160,9 +159,10 @@ def _task_in_path(call: Call) -> Job:
     return Job(call.name, int(text))
 
 
-def _status(herder: Herder, name: str, restart: Restart | None = None) -> Json:
+def _status(call: Call, name: str, restart: Restart | None = None) -> Json:
     """A new connector is UNASSIGNED until a worker reports it. A new task is left out until then."""
-    state = herder.known_state
+    herder, state = call.herder, call.herder.known_state
+    owner = owner_of(state.connectors[name].config)
     itself, *tasks = state.jobs_of(name)
     unassigned = Status(state="UNASSIGNED", worker_id="", generation=-1)
     return {
@@ -170,6 +170,7 @@ def _status(herder: Herder, name: str, restart: Restart | None = None) -> Json:
         "connector": _job_status(itself, herder.status_of(itself) or unassigned, restart),
         "tasks": [_job_status(job, status, restart) for job in tasks if (status := herder.status_of(job))],
         "type": herder.worker.kind(state.connectors[name].config),
+        **({"owner": owner and owner.name} if call.caller.is_kafka_user else {}),
     }
 
 

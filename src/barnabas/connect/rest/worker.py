@@ -62,7 +62,7 @@ async def validate(call: Call) -> Answer:
     if name:
         await rights.require(name, stored)
     if stored is not None:
-        config = await worker.unmasked(config, stored.config)
+        config = await rights.unmasked(config, stored)
     _, validation = await rights.validated(config, stored)
     return Answer(200, validation.to_json())
 

@@ -13,7 +13,7 @@ from msgspec import Struct, field
 
 from barnabas.client.admin.admin import Admin
 from barnabas.client.cluster import Cluster
-from barnabas.client.errors import BrokerError
+from barnabas.client.errors import BrokerError, ClientError
 from barnabas.connect.api import ConnectError, FatalError, RetriableError
 from barnabas.connect.clients.settings import ClientSettings
 from barnabas.connect.runtime.contexts import Surroundings, TaskContext
@@ -29,6 +29,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.service.access.owners import OwnerRights
 from barnabas.service.access.permissions import on_topic
 from barnabas.service.backoff import pause_after
+from barnabas.service.renamed_topics import belongs_to_service
 
 State = Literal["UNASSIGNED", "RUNNING", "PAUSED", "FAILED", "RESTARTING"]
 
@@ -113,22 +114,40 @@ class Attempt(Struct):
     def cluster(self, settings: ClientSettings, role: str) -> Cluster:
         return self.connect(settings, f"connector-{role}-{self.plan.name}-{self.number}")
 
-    def why_closed(self, topic: str, cluster_id: str | None = None) -> str | None:
+    def why_closed(self, topic: str, cluster_id: str | None = None, is_recognised: bool = False) -> str | None:
         """None if the task may read it. Only the services of the worker's own cluster count."""
         if cluster_id and self.cluster_id and cluster_id != self.cluster_id:
             return None
-        return self.worker.why_closed(topic, to_write=False, trusted=self.plan.trusted)
+        return self.worker.why_closed(topic, to_write=False, trusted=self.plan.trusted, is_recognised=is_recognised)
 
     async def require_writable(self, topic: str) -> None:
         """To write to a missing topic creates it. Raises FatalError, AccessError and ClientError."""
         if why := self.worker.why_closed(topic, to_write=True, trusted=self.plan.trusted):
             raise FatalError(why)
         await self.rights.require([on_topic(AclOperation.WRITE, topic)])
+        await self._refuse_renamed(topic)
         if not await self.rights.granted(to_create(topic)):
             for settings in (self.plan.producer, self.plan.admin):
                 async with self.cluster(settings, "adminclient") as cluster:
                     if isinstance((await Admin(cluster).describe_topics([topic]))[topic], BrokerError):
                         await self.rights.require([on_topic(AclOperation.CREATE, topic)])
+
+    async def _refuse_renamed(self, topic: str) -> None:
+        """A mirror's copy looks like its original. Like a producer, this waits for the brokers."""
+        plan = self.plan
+        is_copy = getattr(self.plugin, "carries_bytes", False) and not plan.steps
+        has_own_offsets = ("offsets.storage.topic", topic) in plan.common.named_topics()
+        while not is_copy and self.why_closed(topic, is_recognised=True):
+            try:
+                async with self.cluster(plan.producer, "adminclient") as cluster:
+                    is_recognised = await belongs_to_service(cluster, topic, offsets=not has_own_offsets)
+                    if why := self.why_closed(topic, cluster.view.cluster_id, is_recognised):
+                        raise FatalError(why)
+                self.recovered()
+                return
+            except ClientError as error:
+                if not error.retriable or not await self.sleep_until(self.retry_time(RetriableError(str(error)))):
+                    raise
 
     def surroundings(self) -> Surroundings:
         token, plan = trio.lowlevel.current_trio_token(), self.plan

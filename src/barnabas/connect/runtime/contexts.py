@@ -27,7 +27,7 @@ class Surroundings(Struct, frozen=True):
     allowed_path: Callable[[Path], Path]
     wake: Callable[[], None]
     request_split: Callable[[], None]
-    why_closed: Callable[[str, str | None], str | None] = lambda _topic, _cluster_id: None
+    why_closed: Callable[[str, str | None, bool], str | None] = lambda *_: None
 
 
 class TaskContext:
@@ -53,8 +53,8 @@ class TaskContext:
     def allowed_path(self, path: Path) -> Path:
         return self._surroundings.allowed_path(path)
 
-    def why_closed(self, topic: str, cluster_id: str | None) -> str | None:
-        return self._surroundings.why_closed(topic, cluster_id)
+    def why_closed(self, topic: str, cluster_id: str | None, is_recognised: bool = False) -> str | None:
+        return self._surroundings.why_closed(topic, cluster_id, is_recognised)
 
     def request_split(self) -> None:
         self._surroundings.request_split()

@@ -33,7 +33,7 @@ from barnabas.service.masking import without_login
 SHARE: Final = "task.share"
 """The one setting that a task's configuration adds to its connector's: its share of the work, as JSON."""
 OWNER: Final = "barnabas.connect.owner"
-"""The `Owner` is stored in the configuration, so no task can run without it. Requests neither see nor set it."""
+"""The `Owner` is stored in the configuration, so no task can run without it. Administrators can only remove it."""
 _ROLES: Final = ("key", "value", "header")
 _OF_TRANSACTIONS: Final = ("transaction.boundary", "transaction.boundary.interval.ms")
 

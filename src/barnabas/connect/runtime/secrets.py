@@ -13,8 +13,8 @@ from typing import Final
 
 from barnabas.connect.api import MASK, SettingError
 from barnabas.connect.runtime.plugins import PluginError, Plugins
-from barnabas.runtime.settings.provided_values import hidden, note_provided
-from barnabas.service.masking import Masker, scrubbed
+from barnabas.runtime.settings.provided_values import hidden, note_provided, provided_for
+from barnabas.service.masking import Masker, forms_of, scrubbed, shown_names
 
 _NAMES_A_CLASS: Final = re.compile(r"connector\.class()|(\w+\.converter)|((?:transforms|predicates)\..+)\.type")
 _OF_A_PART: Final = re.compile(r"(?:\w+\.converter|\w+\.override)(?=\.|$)|(?:transforms|predicates)\.[^.]+")
@@ -36,8 +36,12 @@ class Secrets(Masker):
 
     def restored(self, new: Mapping[str, str]) -> dict[str, str]:
         """A new configuration in which masks stand for the values of this one. Raises SettingError."""
-        masked, config = self.masked(), dict(new)
+        real = {shown: name for name, shown in shown_names(self.config).items()}
+        new = {real.get(name, name): value for name, value in new.items()}
+        masked, config = {real[name]: value for name, value in self.masked().items()}, dict(new)
         for name, value in new.items():
+            if MASK in name:
+                raise SettingError(name, f"{MASK} stands for no stored salt: give the secret")
             if value == masked.get(name):
                 config[name] = self.config[name]
             elif MASK in value:
@@ -71,7 +75,17 @@ class Secrets(Masker):
         """
         known = " ".join(self.masked().values())
         secrets = (secret for secret in self.secrets() if not (is_answer and secret in known))
-        return hidden(scrubbed(text, secrets), known=known)
+        references = list(self.references())
+        # These are hidden at any length, and inside words. The process's filter cannot, since it sees unrelated texts.
+        shown = {
+            form: reference
+            for reference, is_secret in references
+            for value in provided_for(reference, is_secret=is_secret)
+            for form in forms_of(value)
+            if not (is_answer and form.lower() in known.lower())
+        } | {each: each for each in (MASK, *dict(references))}
+        pattern = "|".join(map(re.escape, sorted(shown, key=len, reverse=True)))
+        return re.sub(pattern, lambda found: shown[found[0]], hidden(scrubbed(text, secrets), known=known))
 
     def trace(self, error: BaseException) -> str:
         """The error comes first, as in Java's traces, because tools show the first line."""

@@ -139,14 +139,15 @@ class WorkerSettings(ClientSettings):
             if topic
         }
 
-    def why_closed(self, topic: str, *, to_write: bool, trusted: bool) -> str | None:
+    def why_closed(self, topic: str, *, to_write: bool, trusted: bool, is_recognised: bool = False) -> str | None:
         """None if a connector may use the topic. `trusted`: the operator wrote its configuration."""
         if topic in self.own_topics and to_write:
             return f"{topic} belongs to the workers, and connectors may not write to it"
         if topic == self.config_storage_topic:
             return f"{topic} holds the workers' configurations, and connectors may not use it"
-        if (topic in self.own_topics or is_service_topic(topic)) and not (trusted or topic in self.open_topics):
-            return f"{topic} belongs to a service, and is not in the worker's {OPEN_TOPICS}"
+        of_service = is_recognised or topic in self.own_topics or is_service_topic(topic)
+        if of_service and not (trusted or topic in self.open_topics):
+            return f"{topic} belongs to a service; to open it, add it to {OPEN_TOPICS} in the worker's file"
         return None
 
     @property

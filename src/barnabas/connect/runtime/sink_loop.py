@@ -23,7 +23,7 @@ from barnabas.client.admin.admin import Admin
 from barnabas.client.background import Background
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError
-from barnabas.connect.api import ConnectError, Place, RetriableError, SettingError, Sink
+from barnabas.connect.api import ConnectError, FatalError, Place, RetriableError, SettingError, Sink
 from barnabas.connect.data import SinkRecord
 from barnabas.connect.runtime.attempt import Attempt
 from barnabas.connect.runtime.common_settings import SinkSettings
@@ -33,6 +33,8 @@ from barnabas.connect.runtime.pipeline import Conversion, Failure, KeptRecord, R
 from barnabas.protocol.acls import AclOperation
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.permissions import on_topic
+from barnabas.service.own_topics import has_service_records
+from barnabas.service.renamed_topics import belongs_to_service
 
 _log: Final = get_logger("barnabas.connect")
 _TICK: Final = 1.0
@@ -104,6 +106,10 @@ class SinkLoop:
         if not settings.topics:
             self._consumer.subscribe(())
         self._left_out: set[str] = set()
+        self._named: Final = settings.topics
+        self._suspects: Final[set[str]] = set()
+        self._recognised: Final[dict[str, bool]] = {}
+        """Whether a topic is a service's, once one of its records has looked so."""
         self._turn: Final = trio.Lock()
         self._unopened: set[Place] = set()
         self._batches: deque[_Batch] = deque()
@@ -158,7 +164,8 @@ class SinkLoop:
     async def _readable(self, topics: list[str]) -> list[str]:
         """As for a consumer, a pattern does not match what is forbidden."""
         attempt = self._attempt
-        wanted = [on_topic(AclOperation.READ, topic) for topic in topics if not attempt.why_closed(topic)]
+        not_closed = (topic for topic in topics if not (attempt.why_closed(topic) or self._recognised.get(topic)))
+        wanted = [on_topic(AclOperation.READ, topic) for topic in not_closed]
         granted = await attempt.rights.granted(wanted)
         await attempt.rights.require(granted)
         readable = {each.name for each in granted}
@@ -180,9 +187,21 @@ class SinkLoop:
             )
             if columns is not None:
                 attempt.statistics.records_read += len(columns)
+                if has_service_records(columns.keys, columns.values):
+                    self._suspects.add(columns.topic)
                 attempt.listener.topic_used(columns.topic)
                 conversion = attempt.pipeline.decoding(columns, keep_bytes=self._letters is not None)
                 self._batches.append(_Batch((columns.topic, columns.partition), columns.offsets[-1] + 1, conversion))
+
+    async def _drop_closed(self) -> None:
+        """A pattern leaves a renamed topic of a service out at its next look. Until then its records end here."""
+        cluster = self._consumer.cluster
+        for topic in sorted(self._suspects - self._recognised.keys()):
+            why = self._attempt.why_closed(topic, cluster.view.cluster_id, is_recognised=True)
+            self._recognised[topic] = why is not None and await belongs_to_service(cluster, topic)
+            if self._recognised[topic] and self._named:
+                raise FatalError(why)
+        self._batches = deque(each for each in self._batches if not self._recognised.get(each.place[0]))
 
     def _has_work(self) -> bool:
         """Whether something comes before more records, such as a call that has to be repeated."""
@@ -200,6 +219,7 @@ class SinkLoop:
     async def _work(self) -> None:
         if self._failure is not None:
             raise self._failure
+        await self._drop_closed()
         if trio.current_time() < self._retry_at:
             return
         try:

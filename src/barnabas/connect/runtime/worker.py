@@ -37,6 +37,7 @@ from barnabas.connect.runtime.validation import Validation, validation_of
 from barnabas.net.transport import Network
 from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.service.masking import shown_names
 
 Config = Mapping[str, str]
 _PATIENCE: Final = 60.0
@@ -161,7 +162,11 @@ class Worker:
             except Exception as error:  # noqa: BLE001 - the answer shows it
                 problems.append(SettingError("connector.class", f"{type(error).__name__}: {error}"))
         secrets, name = await self._secrets(config), config.get("connector.class", "")
-        errors = [SettingError(each.name, secrets.scrubbed(each.problem, is_answer=True)) for each in problems]
+        shown = shown_names(config)
+        errors = [
+            SettingError(shown.get(each.name, each.name), secrets.scrubbed(each.problem, is_answer=True))
+            for each in problems
+        ]
         full_name = name if self.kind(config) == "unknown" else self.plugins.find(name, *CONNECTORS).name
         return validation_of(full_name, reading.definitions, secrets.masked(), errors)
 

@@ -15,7 +15,7 @@ from barnabas.console.access.quotas import quota_rows
 from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit, listing
 from barnabas.metadata.authorizer import Authorizer
 from barnabas.operations.access.acls import authorizer_of
-from barnabas.operations.access.users import is_super_user, mechanisms_of, remove_passwords
+from barnabas.operations.access.users import WHAT_REMAINS, is_super_user, mechanisms_of, remove_passwords
 from barnabas.protocol.acls import ANYTHING, EVERYBODY
 
 _MECHANISMS: Final = ("SCRAM-SHA-512", "SCRAM-SHA-256")
@@ -126,7 +126,7 @@ async def _plan_remove(visit: Visit, form: Form) -> Plan:
         then=visit.url("access"),
         changes=await mechanisms_of(admin, name),
         warnings=[
-            "Its clients can no longer log in. Their open connections, its ACLs and its quotas stay.",
+            f"Its clients can no longer log in. {WHAT_REMAINS}",
             *(["This is your own user. You will be logged out."] if _is_own(visit, name) else []),
         ],
         confirm=name,

@@ -8,7 +8,7 @@ from barnabas.connect.client import ConnectClient
 from barnabas.console.connectors.worker import definitions_of, masker_of, worker_of
 from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
-from barnabas.service.masking import MASK, Masker
+from barnabas.service.masking import MASK, Masker, shown_names
 
 _PREFIX: Final = "setting:"
 _FIXED: Final = ("name", "connector.class")
@@ -45,7 +45,7 @@ async def _fields(visit: Visit, form: Form) -> list[Field]:
         (each for each in definitions if _is_required(each) or each["importance"] in _ORDER),
         key=lambda each: (not _is_required(each), _ORDER.get(each["importance"], 2)),
     )
-    names = [name for name in dict.fromkeys([*stored, *(each["name"] for each in offered)]) if name not in _FIXED]
+    names = [name for name in dict.fromkeys([*shown, *(each["name"] for each in offered)]) if name not in _FIXED]
     return [
         *([Field("connector", kind="hidden")] if stored else [Field("class", kind="hidden"), _NAME]),
         *(
@@ -86,11 +86,13 @@ def _wanted(subject: _Subject, form: Form) -> dict[str, str]:
     """A value that is as the form showed it stands for the stored one. An emptied input removes its setting."""
     stored, masker = subject.stored, masker_of(subject.definitions, subject.stored)
     shown, config = masker.masked(), dict(stored)
+    real = {label: name for name, label in shown_names(stored).items()}
     for key, text in form.items:
         name, value = key.removeprefix(_PREFIX), text.replace("\r\n", "\n")
         in_form = "" if _is_password(masker, shown, name) else shown.get(name, "").replace("\r\n", "\n")
-        is_as_shown = name in stored and value == in_form
+        is_as_shown = name in shown and value == in_form
         if key.startswith(_PREFIX) and not is_as_shown:
+            name = real.get(name, name)
             config.pop(name, None)
             config |= {name: value} if value else {}
     name = form.raw("connector") if stored else form.text("name")
@@ -111,8 +113,10 @@ async def _plan(visit: Visit, form: Form) -> Plan:
             said = masker_of(definitions, stored).scrubbed(str(value["errors"][0]))
             raise Problem(f"{value['name']}: {said}", field=_PREFIX + value["name"])
     shown = masker_of(definitions, config).masked()
-    changes = [f"{key} = {shown[key]}" for key in config if config[key] != stored.get(key)]
-    changes += [f"{key} is removed" for key in stored if key not in config]
+    changes = [
+        f"{label} = {shown[label]}" for key, label in shown_names(config).items() if config[key] != stored.get(key)
+    ]
+    changes += [f"{label} is removed" for key, label in shown_names(stored).items() if key not in config]
 
     async def run() -> str:
         if not stored:

@@ -20,7 +20,7 @@ from barnabas.operations.errors import NoWayBack
 from barnabas.operations.wording import counted
 from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.permissions import on_topic
-from barnabas.service.own_topics import is_service_topic
+from barnabas.service.renamed_topics import belongs_to_service
 
 PAGE_SECONDS: Final = 10.0
 _PREVIEW_SECONDS: Final = 60.0
@@ -79,8 +79,9 @@ async def _plan(visit: Visit, form: Form) -> Plan:
         each.source in (None, to) or visit.shows_records(each.source) for each in survey.causes
     ):
         raise Problem("Some of these records are hidden, so they can only go back to their own topic.", field="to")
-    if to is not None and is_service_topic(to):
-        raise Problem(f"{to} belongs to a service, so the console writes no records to it.", 403, field="to")
+    for target in targets:
+        if await belongs_to_service(visit.admin.cluster, target):
+            raise Problem(f"{target} belongs to a service, so the console writes no records to it.", 403, field="to")
     previewed = survey
 
     async def work(job: Job) -> str:

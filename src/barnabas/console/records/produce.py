@@ -29,7 +29,7 @@ from barnabas.operations.records.lines import record_fields
 from barnabas.operations.records.reader import TopicReader
 from barnabas.operations.records.slices import Entry
 from barnabas.operations.wording import bytes_text, counted
-from barnabas.service.own_topics import is_service_topic
+from barnabas.service.renamed_topics import belongs_to_service
 
 REGISTRY_SECONDS: Final = 3.0
 """A record without a schema can be written while the registry is down."""
@@ -197,7 +197,7 @@ async def _encoded(
 
 async def _plan(visit: Visit, form: Form) -> Plan:
     topic = form.text("topic")
-    if is_service_topic(topic):
+    if await belongs_to_service(visit.admin.cluster, topic):
         raise Problem(f"{topic} belongs to a service, so the console writes no records to it.", 403)
     count = len(await TopicReader(visit.admin.cluster, topic, Limits()).partitions())
     partition = form.number("partition", None, least=0, most=count - 1)

@@ -9,6 +9,7 @@ from barnabas.kube.connect.spec import ConnectorSpec, ConnectorStatus, Restarts
 from barnabas.kube.entities.settings import texts_of
 from barnabas.kube.runtime.kinds import Refused, Resource
 from barnabas.operations.declared.connector_plans import fits_mask
+from barnabas.service.masking import shown_names
 
 Connector: TypeAlias = Resource[ConnectorSpec, ConnectorStatus]
 Step: TypeAlias = Literal["create", "configure", "pause", "resume", "stop", "restart"]
@@ -78,6 +79,8 @@ def _has_config(connector: Connector, shown: Mapping[str, str | None]) -> bool:
     """A masked secret counts as right if the workers have got this generation."""
     config = config_of(connector)
     is_applied = connector.status.applied_generation == connector.raw["metadata"]["generation"]
+    if is_applied and config.keys() != shown.keys():
+        config = {label: config[name] for name, label in shown_names(config).items()}
     return config.keys() == shown.keys() and all(
         value == shown[name] or (is_applied and fits_mask(value, shown[name] or "")) for name, value in config.items()
     )

@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.operations.access.acls import authorizer_of
+
+WHAT_REMAINS: Final = (
+    "Its open connections, ACLs and quotas stay. Its connectors and queries stop, unless it created them as an "
+    "administrator, in an earlier release or without a SCRAM password. Remove its ACLs too, and run `barnabas doctor`."
+)
+"""After a user's passwords are removed."""
 
 
 async def is_super_user(admin: Admin, name: str) -> bool:

@@ -14,7 +14,7 @@ from typing import Final, Literal, TypeAlias
 
 from barnabas.operations.declared.declaration import WantedConnector
 from barnabas.operations.declared.state import RealConnector
-from barnabas.service.masking import MASK
+from barnabas.service.masking import MASK, shown_names
 
 Action: TypeAlias = Literal["pause", "resume", "stop"]
 DIGEST: Final = "barnabas.apply.digest"
@@ -35,15 +35,22 @@ class ConnectorPlan:
 def plan_connector(wanted: WantedConnector, real: RealConnector | None, *, reset_secrets: bool) -> ConnectorPlan:
     shown = {name: value for name, value in (real.config if real else {}).items() if name != DIGEST}
     kept = [name for name, value in wanted.config.items() if MASK in value]
-    if lacking := [name for name in kept if name not in shown]:
+    stored = {label: name for name, label in shown_names(shown).items()}
+    if lacking := [name for name in wanted.config if (name in kept or MASK in name) and name not in stored]:
         return ConnectorPlan(refusals=[f"there is no {name} to keep: give its secret" for name in lacking])
     config = {name: shown[name] if name in kept else value for name, value in wanted.config.items() if name != DIGEST}
     if real is None:
         return ConnectorPlan(config, True, changes=[f"create the connector, {wanted.state or 'running'}"])
-    unequal = [name for name, value in config.items() if value != shown.get(name)]
+    config = {stored.get(name, name): value for name, value in config.items()}
+    labels = shown_names(config)
+    salted = {name: label for name, label in labels.items() if label != name and label in shown}
+    unequal = [name for name, value in config.items() if value != shown.get(salted.get(name, name))]
     masked = [name for name in unequal if fits_mask(config[name], shown.get(name, ""))]
-    changes = [f"{'change' if name in shown else 'set'} {name}" for name in unequal if name not in masked]
-    changes += [f"remove {name}" for name in shown if name not in config]
+    changes = [
+        f"{'change' if labels[name] in stored else 'set'} {labels[name]}" for name in unequal if name not in masked
+    ]
+    changes += [f"remove {label}" for label in stored if label not in labels.values()]
+    masked += salted.values()
     if masked and (changes or reset_secrets or real.config.get(DIGEST) != with_digest(config)[DIGEST]):
         changes.append(f"send the secrets: {', '.join(masked)}")
     is_settled = wanted.state == (real.state if real.state in _ACTIONS else "running")

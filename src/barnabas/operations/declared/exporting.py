@@ -39,6 +39,7 @@ from barnabas.operations.schemas.subjects import level_in_effect, own_level
 from barnabas.operations.schemas.texts import readable
 from barnabas.protocol.acls import ANYTHING, Acl, AclPattern, text_of
 from barnabas.protocol.errors import ErrorCode
+from barnabas.service.masking import shown_names
 
 Tree = dict[str, Any]
 
@@ -162,9 +163,9 @@ class _Export:
         workers, found = workers_of(self._platform), {}
         for name, real in sorted((await workers.observe()).items()):
             if self._admits(name):
-                secrets = await workers.secret_names(real.config)
+                secrets, shown = await workers.secret_names(real.config), shown_names(real.config)
                 config = {
-                    key: self._variable("connector", name, key) if key in secrets else escaped(value)
+                    shown[key]: self._variable("connector", name, key) if key in secrets else escaped(value)
                     for key, value in sorted(real.config.items())
                     if key not in ("name", DIGEST)
                 }

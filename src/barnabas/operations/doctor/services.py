@@ -135,6 +135,15 @@ async def _console(visit: _Visit) -> str:
     return "ready"
 
 
+def _note_ownerless(visit: _Visit, jobs: Sequence[str]) -> None:
+    """Only a service with Kafka's logins names owners."""
+    if jobs:
+        problem = f"runs {_line(listed(sorted(jobs)))} with its own rights"
+        why = "what an administrator or an earlier release has created goes on when its creator is removed"
+        advice = "to tie one to a user's ACLs, let that user replace it; see docs/connect/rights.md"
+        visit.found(Severity.NOTE, "no-owner", visit.name, problem, why, advice)
+
+
 class _Part(msgspec.Struct):
     state: str
     id: int | None = None
@@ -144,6 +153,7 @@ class _Part(msgspec.Struct):
 class _Status(msgspec.Struct):
     connector: _Part
     tasks: list[_Part]
+    owner: str | None = ""
 
 
 class _Connector(msgspec.Struct):
@@ -154,6 +164,7 @@ async def _connect(visit: _Visit) -> str:
     if (health := await visit.ask("/health")).status >= 500:
         visit.read(health, object)
     connectors = visit.read(await visit.ask("/connectors?expand=status"), dict[str, _Connector])
+    _note_ownerless(visit, [name for name, each in connectors.items() if each.status and each.status.owner is None])
     for name, each in sorted(connectors.items()):
         parts = [each.status.connector, *each.status.tasks] if each.status else []
         if failed := [part for part in parts if part.state == "FAILED"]:
@@ -179,6 +190,7 @@ class _Health(msgspec.Struct, rename="camel"):
 class _Query(msgspec.Struct, rename="camel"):
     id: str
     status_count: dict[str, int] = {}
+    owner: str | None = ""
 
 
 class _Queries(msgspec.Struct):
@@ -201,6 +213,7 @@ async def _sql(visit: _Visit) -> str:
         raise _Trouble("unready", f"fails its health check: {_line(', '.join(ailing))}", _READ_LOG)
     answers = visit.read(await visit.ask("/ksql", b'{"ksql": "SHOW QUERIES;"}'), list[_Queries])
     queries = [query for answer in answers for query in answer.queries]
+    _note_ownerless(visit, [query.id for query in queries if query.owner is None])
     for query in queries:
         if servers := query.status_count.get("ERROR"):
             visit.found(

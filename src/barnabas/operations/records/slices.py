@@ -17,7 +17,7 @@ from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.protocol.records import loops
 from barnabas.protocol.records.batch import CorruptRecords, DecompressionLimitExceeded, RecordBatch, iter_batches
 from barnabas.protocol.types import decode_varint
-from barnabas.service.own_topics import is_connector_config
+from barnabas.service.own_topics import has_service_records
 
 _SLICE_BYTES: Final = 4 * 1024 * 1024
 _OBJECT_BYTES: Final = 150
@@ -95,8 +95,8 @@ def read_slice(answer: FetchResponse.PartitionData, span: range, max_batch_bytes
 
 def masked(entry: Entry, shows: Callable[[str], bool]) -> Entry:
     """A dead letter is a copy of a record, so it is hidden if its source topic is."""
-    if is_connector_config(entry.key, entry.value):
-        problem = "This record is hidden, because a connector's settings may have passwords."
+    if has_service_records([entry.key], [entry.value]):
+        problem = "This record is hidden, because it is a service's and may have passwords."
         return msgspec.structs.replace(entry, key=None, value=None, problem=problem, is_hidden=True)
     if not entry.headers or all(map(shows, sources_of(entry.headers))):
         return entry

@@ -31,11 +31,14 @@ _in_words: set[str] = set()
 _references: dict[str, str] = {}
 """The reference for each piece of a value, by the piece in lower case."""
 _pattern: re.Pattern[str] | None = None
+_values: Final[dict[str, frozenset[str]]] = {}
+"""All that each reference has stood for."""
 
 
 def note_provided(reference: str, value: str, *, is_in_word: bool = False) -> None:
     """Hide this value from now on. `is_in_word` says that a setting joins it to other letters or digits."""
     global _pattern, _references
+    _values[reference] = _values.get(reference, frozenset()) | {value.strip()}
     forms = {form for piece in _pieces(value) for form in _forms(piece)}
     in_words = {form for form in forms if is_in_word or _is_no_word(form)} - _in_words
     if (new := forms - _references.keys()) or in_words:
@@ -49,6 +52,12 @@ def forget_provided() -> None:
     global _pattern, _references
     _pattern, _references = None, {}
     _in_words.clear()
+    _values.clear()
+
+
+def provided_for(reference: str, *, is_secret: bool) -> set[str]:
+    """Its values of any length. Flags and small numbers count only for a secret."""
+    return {value for value in _values.get(reference, ()) if value and (is_secret or not _COMMON.fullmatch(value))}
 
 
 def has_provided() -> bool:

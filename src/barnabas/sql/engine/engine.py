@@ -22,6 +22,7 @@ from barnabas.service.access.audit import audit
 from barnabas.service.access.callers import Caller
 from barnabas.service.access.credentials import Credentials
 from barnabas.service.access.gate import Gate
+from barnabas.service.masking import Masker
 from barnabas.sql.catalog import Catalog
 from barnabas.sql.engine import monitoring
 from barnabas.sql.engine.commands.log import CommandLog
@@ -121,7 +122,9 @@ class Engine:
                         error.position = error.position or statement.position
                         raise
                     if result is not None:
-                        results.append(result | {"statementText": masked_statement(sql)})
+                        config = result["info"].get("config", {}) if result["@type"] == "connector_info" else {}
+                        public = Masker({name: value or "" for name, value in config.items()}).masked()
+                        results.append(result | {"statementText": masked_statement(sql, public)})
                     await trio.lowlevel.checkpoint()
         return results
 

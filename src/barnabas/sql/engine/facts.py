@@ -12,7 +12,7 @@ from barnabas.client.positions import Place
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.protocol.acls import AclOperation
 from barnabas.protocol.errors import ErrorCode
-from barnabas.service.own_topics import is_service_topic
+from barnabas.service.renamed_topics import belongs_to_service
 from barnabas.sql.catalog import Catalog, Source
 from barnabas.sql.engine.context import Request
 from barnabas.sql.engine.refusals import forbidden
@@ -94,10 +94,11 @@ async def describe(link: Link, names: Collection[str], *, with_retention: bool) 
     return {name: Topic(count, replicas, retentions.get(name)) for name, (count, replicas) in existing.items()}
 
 
-def check_open(topics: Iterable[str]) -> None:
+async def check_open(link: Link, topics: Iterable[str]) -> None:
     """Raises Refused for a topic of a service, whoever asks."""
-    if closed := sorted(filter(is_service_topic, topics)):
-        raise forbidden(f"The topic {closed[0]} belongs to a service, and no statement may use it.")
+    for topic in sorted(set(topics)):
+        if await belongs_to_service(link.cluster, topic):
+            raise forbidden(f"The topic {topic} belongs to a service, and no statement may use it.")
 
 
 async def places_of(link: Link, topic: str) -> list[Place]:
@@ -122,7 +123,7 @@ async def _undeclared(link: Link, name: str) -> dict[str, Topic]:
 
 
 async def _sample(link: Link, topic: str) -> Sample:
-    check_open([topic])
+    await check_open(link, [topic])
     guess = await infer_with_schemas(link.registry, topic, *await _some_records(link, topic))
     return Sample(topic, guess.key_format, guess.key_columns, guess.value_format, guess.value_columns)
 

@@ -1,28 +1,31 @@
-"""Keeps the values of CREATE CONNECTOR out of answers. Only the worker knows which of them are secret."""
+"""Keeps the secrets of CREATE CONNECTOR out of answers. Only the worker knows which values are none."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from typing import Final
 
 from barnabas.sql.language.tokens import TOKEN
 
 _MASK: Final = "'[hidden]'"
 _PAIR: Final = re.compile(r"""(\s*+['"`]?([\w.-]++)['"`]?\s*+=\s*+)(?:('(?:[^']++|'')*+'|[\w.-]++)(\s*+[,)]))?""")
+_SALT: Final = re.compile(r"(?<=\.with\.salt\.)[\w.-]+")
 _QUOTATION: Final = re.compile(r", but (?:found|it is) .*", re.DOTALL)
 
 
-def masked_statement(text: str) -> str:
-    """One mask covers all that follows the last plain property."""
+def masked_statement(text: str, public: Mapping[str, str] | None = None) -> str:
+    """Only values that are in `public` stay. One mask covers all that follows the last plain property."""
     if (at := _start_of_properties(text)) is None:
         return text
     parts = [text[:at]]
     while pair := _PAIR.match(text, at):
-        parts.append(pair[1])
+        parts.append(_SALT.sub("[hidden]", pair[1]))
         at = pair.end()
         if pair[3] is None:
             break
-        parts += [pair[3] if pair[2] == "connector.class" else _MASK, pair[4]]
+        value = pair[3][1:-1].replace("''", "'") if pair[3].startswith("'") else pair[3].lower()
+        parts += [pair[3] if pair[2] == "connector.class" or (public or {}).get(pair[2]) == value else _MASK, pair[4]]
     return "".join(parts) + (text[at:] if text[at:].strip() in ("", ";") else _MASK)
 
 

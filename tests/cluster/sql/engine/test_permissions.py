@@ -132,6 +132,7 @@ async def test_a_user_gets_no_more_than_the_acls_allow(kafka, tmp_path):
         await anna.run("CREATE STREAM view (qty INT) WITH (kafka_topic='open', value_format='JSON'); DROP STREAM view;")
         await anna.run("CREATE TABLE mine WITH (kafka_topic='mine') AS SELECT qty, COUNT(*) FROM open GROUP BY qty;")
         await boss.run("INSERT INTO open VALUES ('tea', 7);")
+        assert {each["owner"] for each in (await boss.run("SHOW QUERIES;"))["queries"]} == {None, "anna"}
         by_key = "SELECT * FROM mine WHERE qty = 7;"
         await anna.until_rows(by_key, [(7, 1)])
         assert await refusal(anna.run("DROP TABLE mine DELETE TOPIC;")) == 403

@@ -15,6 +15,7 @@ from barnabas.kube.entities.secrets import texts_in
 from barnabas.kube.entities.settings import properties_text
 from barnabas.kube.runtime.kinds import Refused
 from barnabas.runtime.settings.properties import parse_properties
+from barnabas.service.masking import Masker
 from tests.support.kube.accounts import new_account, starts_with
 from tests.support.kube.entities import HOME, resource, secret, verdict
 from tests.support.kube.memory import MemoryApi
@@ -36,8 +37,8 @@ def test_no_text_becomes_another_setting():
 
 @pytest.mark.parametrize(("applied", "host", "step"), [(1, "db", None), (0, "db", "configure"), (1, "x", "configure")])
 def test_a_masked_password_is_sent_once_for_each_generation(applied, host, step):
-    item = connector({"appliedGeneration": applied}, config={"url": "pg://me:hush@db"})
-    shown = config_of(item) | {"url": f"pg://me:{MASK}@{host}"}
+    item = connector({"appliedGeneration": applied}, config={"url": "pg://me:hush@db", "a.with.salt.hush": "b"})
+    shown = Masker(config_of(item)).masked() | {"url": f"pg://me:{MASK}@{host}"}
     assert next_step(item, Running(shown, {"connector": {"state": "RUNNING"}, "tasks": []}), 0) == step
 
 

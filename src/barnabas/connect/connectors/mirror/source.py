@@ -23,6 +23,8 @@ from barnabas.connect.connectors.mirror.topics import Topics
 from barnabas.connect.connectors.mirror.translation import Landings
 from barnabas.connect.data import Header, Schema, SourceRecord
 from barnabas.protocol.types import ZERO_UUID
+from barnabas.service.own_topics import has_service_records
+from barnabas.service.renamed_topics import belongs_to_service
 
 _BYTES: Final = Schema("bytes", optional=True)
 _SYNC_SECONDS: Final = 1.0
@@ -43,6 +45,7 @@ class MirrorSource(MirrorConnector[MirrorSourceSettings]):
         self._is_unsure = False
         """Whether the last publication of syncs has failed."""
         self._syncs: Producer | None = None
+        self._recognised: dict[str, bool] = {}
         self._closed: Final[set[str]] = set()
         self._wanted: set[Place] = set()
         self._found_ids: dict[str, str] = {}
@@ -91,6 +94,9 @@ class MirrorSource(MirrorConnector[MirrorSourceSettings]):
             return ()
         records: list[SourceRecord] = []
         while len(records) < most and (columns := await self._consumer.read_columns(most - len(records), wait)):
+            if await self._is_of_service(columns):
+                self._wanted = {place for place in self._wanted if place[0] != columns.topic}
+                break
             records += self._records(columns)
             wait = 0
         return records
@@ -109,9 +115,17 @@ class MirrorSource(MirrorConnector[MirrorSourceSettings]):
         with trio.move_on_after(_SYNC_SECONDS):
             await self.attempt("publish offset syncs", self._publish)
 
+    async def _is_of_service(self, columns: Columns[Any, Any]) -> bool:
+        topic, cluster = columns.topic, self._consumer.cluster
+        may_close = topic not in self._recognised and self.context.why_closed(topic, cluster.view.cluster_id, True)
+        if may_close and has_service_records(columns.keys, columns.values):
+            self._recognised[topic] = await belongs_to_service(cluster, topic)
+        return self._recognised.get(topic, False) and self._is_closed(topic)
+
     def _is_closed(self, topic: str) -> bool:
         why_closed, source = self.context.why_closed, self._source.cluster.view.cluster_id
-        why = why_closed(topic, source) or why_closed(self._policy.remote(topic), None)
+        is_recognised = self._recognised.get(topic, False)
+        why = why_closed(topic, source, is_recognised) or why_closed(self._policy.remote(topic), None)
         if why and topic not in self._closed:
             self._closed.add(topic)
             log.warning("a topic is not copied", connector=self.context.connector, reason=why)

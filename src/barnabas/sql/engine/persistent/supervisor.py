@@ -16,7 +16,7 @@ from barnabas.service.access.owners import OwnerRights, Owners
 from barnabas.service.access.permissions import AccessError
 from barnabas.service.backoff import pause_after
 from barnabas.service.changes import Changes
-from barnabas.service.own_topics import is_service_topic
+from barnabas.service.renamed_topics import belongs_to_service
 from barnabas.sql.engine.commands.log import CommandLog
 from barnabas.sql.engine.commands.state import Persistent, needs_of, topics_of
 from barnabas.sql.engine.persistent.applications import application_of
@@ -146,8 +146,9 @@ class Supervisor:
     async def _run_until_failure(self, run: Run) -> None:
         query_id, name = run.query.plan.id, self._environment.host
         try:
-            if closed := next(filter(is_service_topic, topics_of(run.query.plan)), None):
-                raise SqlError(f"The topic {closed} belongs to a service. Terminate this query.")
+            for topic in sorted(topics_of(run.query.plan)):
+                if await belongs_to_service(self._own.cluster, topic):
+                    raise SqlError(f"The topic {topic} belongs to a service. Terminate this query.")
             rights = OwnerRights(self.owners, run.query.launch.owner)
             instance = run.instance = await self._new_instance(run)
             run.follow(run.query)

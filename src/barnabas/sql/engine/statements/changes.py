@@ -101,11 +101,11 @@ async def clear(request: Request, patterns: Sequence[str]) -> Entity:
     return result
 
 
-def check_writable(request: Request, topic: str) -> None:
+async def check_writable(request: Request, topic: str) -> None:
     """Raises SqlError for an internal topic."""
     if request.properties["ksql.readonly.topics"].fullmatch(topic) or topic.startswith(request.context.commands.prefix):
         raise SqlError(f"The topic {topic} is read-only (ksql.readonly.topics).")
-    check_open([topic])
+    await check_open(request.link, [topic])
 
 
 def topology_of(request: Request, query: QueryPlan, application: str = "query") -> Topology:
@@ -131,8 +131,8 @@ async def _decide(
     await _authorise(request, planned, catalog)
     launch = None
     if planned.query is not None:
-        launch = await _launch(request, planned, catalog, running, number)
-        launch = replace(launch, owner=await _owner(request, planned.query))
+        owner = await _owner(request, planned.query)
+        launch = replace(await _launch(request, planned, catalog, running, number), owner=owner)
     await _prepare_topic(request, planned, launch.topic_configs if launch else {})
     return _command(request, id, number, planned, launch=launch)
 
@@ -181,8 +181,8 @@ async def _authorise(request: Request, change: Change, catalog: Catalog) -> None
         reads.append(source.topic)
     deletes = [change.delete_topic] if change.delete_topic else []
     for topic in (*writes, *deletes, *([change.create_topic.name] if change.create_topic else [])):
-        check_writable(request, topic)
-    check_open(reads)
+        await check_writable(request, topic)
+    await check_open(link, reads)
     await link.require(AclOperation.READ, reads)
     await link.require(AclOperation.WRITE, writes)
     await link.require(AclOperation.DELETE, deletes)
@@ -197,7 +197,7 @@ async def _owner(request: Request, query: QueryPlan) -> Owner | None:
     if link.user is None or await granted_to(link.cluster, [ADMINISTER]):
         return None
     assert link.user.name is not None
-    return await request.context.supervisor.owners.owner(link.user.name, lambda: granted_to(link.cluster, needs))
+    return await request.context.supervisor.owners.owner(link.user.name, needs)
 
 
 async def _require_control(request: Request, queries: Sequence[QueryPlan]) -> None:

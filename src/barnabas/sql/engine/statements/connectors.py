@@ -1,13 +1,14 @@
 """The statements about connectors, which go to a Connect worker.
 
-A connector reads and writes with its worker's permissions, whoever has made it. A user therefore needs a permission on
-the whole cluster: ALTER to change connectors, and DESCRIBE to see them.
+A worker that applies no ACLs lends its own rights. A user then needs a permission on the whole cluster: ALTER to change
+connectors, and DESCRIBE to see them.
 """
 
 from __future__ import annotations
 
 from barnabas.connect.client import ConnectClient, WorkerError
 from barnabas.protocol.acls import AclOperation
+from barnabas.service.access.permissions import on_cluster
 from barnabas.sql.engine.context import Request
 from barnabas.sql.engine.results import Entity, entity, warning
 from barnabas.sql.engine.statements.sources import describe_sources
@@ -87,11 +88,12 @@ async def describe(request: Request, name: str) -> Entity:
 
 async def _client(request: Request, needed: AclOperation) -> ConnectClient:
     """If the worker has a login, it gets the user's."""
-    await request.link.require_on_cluster(needed)
     given, user = request.context.settings.connections.connect, request.session.user
+    if given is not None and user and user.credentials and (given.get("login") or "@" in given["url"]):
+        given = {**given, "url": ConnectClient(**given).url, **user.credentials.for_api()}
+        if not await user.granted([on_cluster(needed)]) and "applies_acls" in await ConnectClient(**given).ask("GET"):
+            return ConnectClient(**given)
+    await request.link.require_on_cluster(needed)
     if given is None:
         raise SqlError("This needs a Connect worker. Set ksql.connect.url.")
-    arguments = dict(given)
-    if user and user.credentials and (arguments.get("login") or "@" in arguments["url"]):
-        arguments |= {"url": ConnectClient(**given).url, **user.credentials.for_api()}
-    return ConnectClient(**arguments)
+    return ConnectClient(**given)

@@ -88,7 +88,7 @@ async def open_target(request: Request, name: str, producer: RawProducer) -> Tar
         raise SqlError(f"The {source} is read-only.")
     if source.window:
         raise SqlError(f"The keys of the {source} have windows, which an inserted row cannot give.")
-    check_writable(request, source.topic)
+    await check_writable(request, source.topic)
     check_registry(request.link, [source])
     await places_of(request.link, source.topic)  # the producer would let the cluster create a topic that is gone
     return Target(request, source, producer)

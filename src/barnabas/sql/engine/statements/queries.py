@@ -38,7 +38,11 @@ async def show_queries(request: Request, *, extended: bool) -> Entity:
     queries = await visible_queries(request)
     pushes = [each for each in request.context.open_queries.listed.values() if each.belongs_to(request.session.user)]
     if not extended:
-        return entity("queries", queries=[*await summaries(request.context, queries), *map(_push_summary, pushes)])
+        listed = await summaries(request.context, queries)
+        if request.link.user is not None:
+            for summary, query in zip(listed, queries, strict=True):
+                summary["owner"] = query.launch.owner and query.launch.owner.name
+        return entity("queries", queries=[*listed, *map(_push_summary, pushes)])
     described = [await _running(request, query) for query in queries]
     return entity("query_descriptions", queryDescriptions=[*described, *map(_push_description, pushes)])
 

@@ -28,7 +28,7 @@ _YEAR_10000: Final = 253_402_300_800_000
 async def open_print(request: Request, statement: Print, id: str) -> AsyncIterator[Rows]:
     link, topic = request.link, statement.topic
     await link.require(AclOperation.READ, [topic])
-    check_open([topic])
+    await check_open(link, [topic])
     if statement.interval is not None and statement.interval < 1:
         raise SqlError("INTERVAL must be at least 1.", statement.position)
     if not await describe(link, [topic], with_retention=False):

@@ -89,7 +89,7 @@ class _Push:
 
     async def start(self) -> None:
         request, query, consumer = self._request, self._query, self._consumer
-        check_open(source.topic for source in query.plan.sources)
+        await check_open(request.link, [source.topic for source in query.plan.sources])
         places = {source.topic: await places_of(request.link, source.topic) for source in query.plan.sources}
         counts = {name: len(each) for name, each in places.items()}
         self._watch = TopicWatch(request.link, counts)
