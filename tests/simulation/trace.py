@@ -113,7 +113,8 @@ class Trace:
     def _logged(self, _: Any, level: str, event: Mapping[str, Any]) -> str:
         if get_ident() != self._thread:
             raise structlog.DropEvent
-        rest = " ".join(f"{key}={value}" for key, value in event.items() if key not in ("event", "node"))
+        left_out = ("event", "node", "id") if event["event"] == "audit" else ("event", "node")  # that id is random
+        rest = " ".join(f"{key}={value}" for key, value in event.items() if key not in left_out)
         self.note(str(event.get("node", "?")), f"{level}: {event['event']} {rest}".rstrip())
         raise structlog.DropEvent
 
