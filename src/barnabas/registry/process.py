@@ -86,8 +86,10 @@ async def run_registry(
     """
     library = Library(Limits(settings.max_characters, settings.max_references))
     workers = Workers(settings.threads)
-    reader = LogReader(cluster, settings.topic, State(settings.level, settings.min_id), settings.skips_damage_before)
-    writer = LogWriter(cluster, reader, settings.group, settings.timeout, workers=workers)
+    reader = LogReader(
+        cluster, settings.topic, State(settings.level, settings.min_id), settings.skips_damage_before, settings.group
+    )
+    writer = LogWriter(reader, settings.timeout, workers)
     api = Api(
         SchemaLog(reader, writer), library, lambda: cluster.view.cluster_id or "", lambda: barnabas.__version__, workers
     )
@@ -106,7 +108,6 @@ async def run_registry(
     async with trio.open_nursery() as nursery:
         nursery.start_soon(http.serve)
         await nursery.start(_follow, cluster, settings, reader)
-        nursery.start_soon(writer.run)
         ready.set()
         url = f"{'http' if tls is None else 'https'}://{host_port_text(http.host, http.port)}"
         log.info("registry ready", url=url, subjects=len(list(reader.state.subjects)), skipped=reader.skipped)

@@ -176,12 +176,16 @@ class Follower(Cursor):
     4. Commit. If no answer comes, the next transaction settles the outcome, and the topic then shows it.
     """
 
-    def __init__(self, cluster: Cluster, topic: str) -> None:
+    def __init__(self, cluster: Cluster, topic: str, transactional_id: str | None = None) -> None:
         super().__init__(topic)
+        self._transactional_id: Final = transactional_id
+        self._writing: Final = trio.StrictFIFOLock()
+        self.trouble = ""
+        """Why the last attempt to write failed, if it did."""
         self.positions = {(topic, 0): 0}
         self.is_ready = False
         """Whether all records that existed at the start have been read."""
-        self.in_doubt: Final[dict[int, bool]] = {}
+        self._in_doubt: Final[dict[int, bool]] = {}
         """The first offsets of a decision's attempts, and whether each has turned out to be committed."""
         self._cluster: Final = cluster
         self._replay: Replay | None = None
@@ -235,15 +239,41 @@ class Follower(Cursor):
         """Until the first partition's record at this offset is replayed."""
         await self._progress.until(lambda: self.next > offset)
 
-    async def send_at_end(
-        self, producer: Producer[bytes, bytes | None], pairs: Iterable[Pair], timestamp: int | None = None
-    ) -> list[int]:
+    async def append_decided(self, decide: Callable[[], Sequence[Pair]]) -> None:
+        """Tries until it is cancelled, unless the brokers refuse for good."""
+        async with self._writing:
+            await self.catch_up()
+            if not decide():  # most refusals and idle decisions need no transaction
+                return
+            self._in_doubt.clear()
+            await retry(lambda: self._attempt(decide), _LONGEST_BACKOFF, self._cluster.rng.random)
+
+    async def _attempt(self, decide: Callable[[], Sequence[Pair]]) -> bool:
+        """Returns whether the decision is written, or needs no records."""
+        producer = SupervisedProducer[bytes, bytes | None](
+            self._cluster, transactional_id=self._transactional_id, transaction_timeout=_TRANSACTION_SECONDS
+        )
+        try:
+            async with producer, producer.transaction():
+                await self.catch_up()
+                if any(self._in_doubt.values()) or not (pairs := decide()):
+                    return True
+                offsets = await self._send_at_end(producer, pairs)
+                self._in_doubt[offsets[0]] = False
+        except ClientError as error:
+            if not _may_succeed_later(error):
+                raise
+            log.debug("a change is tried again", topic=self.topic, reason=str(error))
+            self.trouble = str(error)
+            return False
+        self.trouble = ""
+        await self.wait_for(offsets[-1])
+        return True
+
+    async def _send_at_end(self, producer: Producer[bytes, bytes | None], pairs: Iterable[Pair]) -> list[int]:
         """Step 3, with no `await` since the decision. Returns the records' offsets."""
         end = self.next
-        receipts = [
-            await producer.send_soon(self.topic, value, key=key, partition=0, timestamp=timestamp)
-            for key, value in pairs
-        ]
+        receipts = [await producer.send_soon(self.topic, value, key=key, partition=0) for key, value in pairs]
         offsets = [(await receipt.wait()).offset for receipt in receipts]
         self._check_same_topic(self._cluster)
         self._check_start(offsets[0], end)
@@ -261,8 +291,8 @@ class Follower(Cursor):
             if record.offset < self.positions[place]:
                 continue  # the other consumer has read it
             self.positions[place] = record.offset + 1
-            if record.offset in self.in_doubt:
-                self.in_doubt[record.offset] = True
+            if record.offset in self._in_doubt:
+                self._in_doubt[record.offset] = True
             try:
                 self._replay(record.key, record.value, record.offset)
             except ValueError as error:
@@ -277,17 +307,15 @@ class Follower(Cursor):
 
 
 class TopicLog(Follower):
-    """A `Log` that creates its topic, and has its own producers."""
+    """A `Log` that creates its topic, and can also append without deciding."""
 
     def __init__(self, cluster: Cluster, topic: CompactedTopic, transactional_id: str | None = None) -> None:
         """With a `transactional_id` the topic must have one partition."""
-        super().__init__(cluster, topic.name)
+        super().__init__(cluster, topic.name, transactional_id)
         self._wanted: Final = topic
-        self._transactional_id: Final = transactional_id
         self._producer: Final = SupervisedProducer[bytes, bytes | None](
             cluster, delivery_timeout=cluster.request_timeout
         )
-        self._writing: Final = trio.StrictFIFOLock()
 
     async def follow(self, replay: Replay, task_status: trio.TaskStatus[None]) -> None:
         await self._wanted.prepare(self._cluster)
@@ -313,35 +341,6 @@ class TopicLog(Follower):
         written = [await receipt.wait() for receipt in receipts]
         ends = {(each.topic, each.partition): each.offset for each in written}
         await self._progress.until(lambda: all(self.positions.get(place, end + 1) > end for place, end in ends.items()))
-
-    async def append_decided(self, decide: Callable[[], Sequence[Pair]]) -> None:
-        """Tries until it is cancelled, unless the brokers refuse for good."""
-        async with self._writing:
-            await self.catch_up()
-            if not decide():  # most refusals and idle decisions need no transaction
-                return
-            self.in_doubt.clear()
-            await retry(lambda: self._attempt(decide), _LONGEST_BACKOFF, self._cluster.rng.random)
-
-    async def _attempt(self, decide: Callable[[], Sequence[Pair]]) -> bool:
-        """Returns whether the decision is written, or needs no records."""
-        producer = SupervisedProducer[bytes, bytes | None](
-            self._cluster, transactional_id=self._transactional_id, transaction_timeout=_TRANSACTION_SECONDS
-        )
-        try:
-            async with producer, producer.transaction():
-                await self.catch_up()
-                if any(self.in_doubt.values()) or not (pairs := decide()):
-                    return True
-                offsets = await self.send_at_end(producer, pairs)
-                self.in_doubt[offsets[0]] = False
-        except ClientError as error:
-            if not _may_succeed_later(error):
-                raise
-            log.debug("a change is tried again", topic=self.topic, reason=str(error))
-            return False
-        await self.wait_for(offsets[-1])
-        return True
 
 
 def _consumer(cluster: Cluster, wait: float = 5) -> Consumer[bytes | None, bytes | None]:

@@ -49,13 +49,29 @@ QUERIES = [
     "SELECT * FROM hidden_counts;",
     *(f"PRINT '{topic}' FROM BEGINNING LIMIT 1;" for topic in ("hidden", *OWN_TOPICS)),
 ]
-FORM = dict.fromkeys(("topic", "connector", "name", "group"), "hidden") | {
+FORM = dict.fromkeys(("topic", "connector", "name", "group", "application", "link", "user"), "hidden") | {
     "subject": "hidden-value",
     "partition": "0",
     "offset": "0",
-    "sql": QUERIES[0],
+    "statements": QUERIES[0],
+    **dict.fromkeys(("broker", "value", "producer_byte_rate"), "1"),
+    **dict.fromkeys(("password", "again"), "unused"),
+    **dict.fromkeys(("operation", "operations"), "read"),
+    "before": "all",
+    "setting": "retention.ms",
+    "permission": "allow",
+    "role": "both",
+    "quota": "producer_byte_rate",
     **SCHEMA,
 }
+OWN_FIELDS = {
+    "topic-grow": {"partitions": "9"},
+    "sql-run": {"statements": CHANGES[2]},
+    "record-produce": {"copy": "0-0"},
+    **{each: {"type": "topic"} for each in ("acl-add", "acl-remove")},
+}
+ARTIFACT = {"artifactId": "hidden-value", "artifactType": "AVRO"}
+NOTHING_THERE = {"GET /local/hidden", "POST /local/hidden", "POST /close-query"}
 
 
 def values_after(word, site):
@@ -65,6 +81,7 @@ def values_after(word, site):
         **{each: ["hidden-value"] for each in subjects},
         **{each: ["1"] for each in ("versions", "ids", "contentIds", "globalIds", "schema-ids", "brokers")},
         "tasks": ["0"],
+        "static": ["tail.js"],
         "groups": ["default", "connect-hidden"],
         "topics": ["hidden", "connect-configs"],
         "connector-plugins": ["HttpSink"],
@@ -77,12 +94,16 @@ def values_after(word, site):
 def paths_of(service, route, site):
     if service == "console":
         route = re.sub(r"^/\{\}", "/local", route).replace("records/{}/{}", "records/0/0").replace("0/{}", "0/value")
+    route = route.replace("property/*", "property/auto.offset.reset")
     parts = route.replace("*", "table/`HIDDEN_COUNTS`/create").split("/")
     choices = [values_after(parts[at - 1], site) if part == "{}" else [part] for at, part in enumerate(parts)]
     return ["/".join(each) for each in product(*choices)]
 
 
 def bodies_of(service, path, site, *, only_reading):
+    if path.startswith("/apis/"):
+        content = {"content": SCHEMA["schema"]}
+        return [ARTIFACT | {"firstVersion": {"content": content}} | json.loads(SCHEMA["schema"])]
     if service == "registry":
         return [SCHEMA | {"compatibility": "NONE", "mode": "READONLY"}]
     if service == "connect":
@@ -111,8 +132,10 @@ def answers_of(site, service, login, *, only_reading=False):
         for method, path in requests:
             has_body = method not in ("GET", "DELETE")
             query = {"expand": ["info", "status"]} if path == "/connectors" else None
+            query = ARTIFACT if path.endswith("search/versions") else query
+            headers = {f"X-Registry-{name}": value for name, value in ARTIFACT.items()}
             for body in bodies_of(service, path, site, only_reading=only_reading) if has_body else [None]:
-                answer = rest.request(method, path, json=body, params=query)
+                answer = rest.request(method, path, json=body, params=query, headers=headers)
                 found[f"{method} {path} {json.dumps(body)}"] = answer.status_code, answer.text
     return found
 
@@ -121,9 +144,10 @@ def pages_of(site, login, requests):
     found = {}
     with Browser(site.urls["console"], "local", verify=site.tls) as browser:
         browser.log_in(*login)
-        form = FORM | {"_token": browser.token(), "id": site.query}
+        token = {"_token": browser.token()}
         for method, path in sorted(requests, key=lambda each: each[1].endswith(("/login", "/logout"))):
-            given = {"data": form} if method == "POST" else {"params": FORM if "/do/" in path else None}
+            form = FORM | {"id": site.query, "query": site.query} | OWN_FIELDS.get(path.rpartition("/")[2], {})
+            given = {"data": form | token} if method == "POST" else {"params": form if "/do/" in path else None}
             with browser.http.stream(method, path, **given) as answer:
                 is_endless = "event-stream" in answer.headers.get("content-type", "")
                 text = next(answer.iter_text()) if is_endless else answer.read().decode(errors="replace")
@@ -184,6 +208,14 @@ def showing(word, answers):
     return [request for request, (_, text) in answers.items() if word in text.lower()]
 
 
+def unreached(answers):
+    """The paths at which no request got as far as the permissions."""
+    places = {request: " ".join(request.split()[:2]) for request in answers}
+    lost = re.compile("There is no such pa[gt]|HTTP 404|form is too old")
+    passed = (it for it, (status, text) in answers.items() if status in (200, 307, 403, 404) and not lost.search(text))
+    return set(places.values()) - set(map(places.get, passed))
+
+
 def comparable(service, answers):
     answers = {request: each for request, each in answers.items() if "ids/1" not in request.lower()}
     if service == "console":
@@ -198,6 +230,7 @@ def test_the_twins_answer_alike(site, service):
     after = answers_of(site, service, ("anna", "right"))
     assert showing(MARK, after) + showing(SECRET, after) == []
     assert 200 in {status for status, _ in after.values()}
+    assert unreached(after) <= NOTHING_THERE
     one, other = comparable(service, site.before[service]), comparable(service, after)
     assert {each: (one[each], other[each]) for each in one.keys() & other.keys() if one[each] != other[each]} == {}
 

@@ -23,8 +23,10 @@ log = get_logger("barnabas.registry.log_reader")
 class LogReader(Follower):
     """Start `run` before using the other methods."""
 
-    def __init__(self, cluster: Cluster, topic: str, state: State, skips_damage_before: int = 0) -> None:
-        super().__init__(cluster, topic)
+    def __init__(
+        self, cluster: Cluster, topic: str, state: State, skips_damage_before: int = 0, group: str = "schema-registry"
+    ) -> None:
+        super().__init__(cluster, topic, group)
         self.state: Final = state
         self._skips_damage_before: Final = skips_damage_before
         self.skipped = 0

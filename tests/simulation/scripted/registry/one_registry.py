@@ -44,8 +44,7 @@ class Node:
     ) -> None:
         self.reader = LogReader(client, TOPIC, State(level))
         await nursery.start(self.reader.run)
-        self.writer = LogWriter(client, self.reader, "schema-registry", 30.0, lambda: 1, workers)
-        nursery.start_soon(self.writer.run)
+        self.writer = LogWriter(self.reader, 30.0, workers)
 
     async def register(self, name: str, subject: str = "s") -> int:
         """The id."""
@@ -72,7 +71,8 @@ def play_registry(script: Callable[[Cluster, ClientCluster, trio.Nursery], Await
                 await script(cluster, client, nursery)
                 nursery.cancel_scope.cancel()
 
-    play(seed, main, controllers=1, brokers=1, settings=ONE_BROKER)
+    with mock.patch("time.time_ns", return_value=1_000_000):
+        play(seed, main, controllers=1, brokers=1, settings=ONE_BROKER)
 
 
 def read_after_a_change(seed: int) -> None:
@@ -157,7 +157,7 @@ def write_before_a_long_schema(seed: int) -> None:
 
         def decide_on_second(state: State) -> Decision[SchemaVersion]:
             decided.append(state)
-            if len(decided) == 2:  # in its transaction, so what comes now is written after it
+            if len(decided) == 2:  # in its turn, so what comes now is written after it
                 written.set()
             return register(state, library, subject, second)
 

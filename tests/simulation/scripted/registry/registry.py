@@ -9,7 +9,9 @@ from __future__ import annotations
 import random
 from collections.abc import Callable
 from functools import partial
+from types import SimpleNamespace
 from typing import Final, TypeVar
+from unittest import mock
 
 import trio
 
@@ -94,9 +96,7 @@ class Node:
         await ensure_topic(client, settings)
         reader = LogReader(client, settings.topic, State("NONE"))
         await nursery.start(reader.run)
-        writer = LogWriter(client, reader, settings.group, settings.timeout, now_ms)
-        nursery.start_soon(writer.run)
-        self._writer = writer
+        self._writer = LogWriter(reader, settings.timeout)
 
     async def write(self, decide: Callable[[State], Decision[T]]) -> T:
         """Raises RegistryError."""
@@ -171,6 +171,7 @@ class Client:
         self.versions = {}
 
 
+@mock.patch("barnabas.client.producer.producer.time", SimpleNamespace(time_ns=lambda: now_ms() * 1_000_000))
 def run_seed(seed: int, seconds: float = _SECONDS) -> None:
     """Violation if an id stands for two schemas, ids do not grow, or a change is lost or happens twice. `seconds`: how
     long things go wrong.

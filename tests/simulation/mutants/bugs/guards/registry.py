@@ -9,26 +9,25 @@ from barnabas.registry import compatibility
 from barnabas.registry.decisions import search
 from barnabas.registry.formats.library import Library
 from barnabas.registry.log.reader import LogReader
-from barnabas.registry.log.writer import LogWriter
 from barnabas.service.topic_log import Cursor, Follower
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 from tests.simulation.scripted.registry import one_registry, registry
 
 
-def _own_id(original: Callable[..., Any], writer: LogWriter) -> Any:
+async def _own_id(original: Callable[..., Any], log: Follower, decide: Any) -> Any:
     """Nobody ends the transactions of others."""
-    vars(writer)["_transactional_id"] = writer._cluster.client_id
-    return original(writer)
+    vars(log)["_transactional_id"] = log._cluster.client_id
+    return await original(log, decide)
 
 
 async def _do_not_wait(*_: object) -> None:
     """As if the records had come back."""
 
 
-async def _decide_again(original: Callable[..., Any], writer: LogWriter, job: Any, producer: Any) -> None:
+async def _decide_again(original: Callable[..., Any], log: Follower, decide: Any) -> Any:
     """The commit that had no answer counts as failed."""
-    job.tried = None
-    await original(writer, job, producer)
+    log._in_doubt.clear()
+    return await original(log, decide)
 
 
 def _with_any_version(
@@ -82,7 +81,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "nodes of the registry write at the same time, wherever their records come",
-        (wrapped(LogWriter, "_new_producer", _own_id), Patch(Follower, "_check_start", lambda *_: None)),
+        (wrapped(Follower, "_attempt", _own_id), Patch(Follower, "_check_start", lambda *_: None)),
         promise="was given out for .*, and again",
         seed=1,
         alone=registry.run_seed,
@@ -96,7 +95,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "a commit whose answer was lost is taken for failed, and decided again",
-        (wrapped(LogWriter, "_carry_out", _decide_again),),
+        (wrapped(Follower, "_attempt", _decide_again),),
         promise="a change that has happened is answered with",
         seed=1,
         alone=one_registry.lose_an_answer,
