@@ -90,7 +90,7 @@ MUTANTS: Final = (
         "the registry answers before its node has read the change back",
         (Patch(Follower, "wait_for", _do_not_wait),),
         promise="gave out id .*, and does not know it",
-        seed=18,
+        seed=19,
         alone=one_registry.read_after_a_change,
     ),
     Mutant(
