@@ -115,11 +115,17 @@ class Masker:
 def shown_names(config: Mapping[str, str]) -> dict[str, str]:
     """Debezium's settings have a hash's salt in their names. A number keeps apart those that differ only in it."""
     names, numbers = {name: name for name in config}, count()
-    for name in sorted(config, key=lambda name: str(config[name])):
+    for name in sorted(config):
         if MASK not in name and (salted := _SALTED.fullmatch(name)):
             numbered = (f"{salted[1]}{MASK}{number or ''}" for number in numbers)
             names[name] = next(each for each in numbered if each not in config)
     return names
+
+
+def salt_beside_masks(config: Mapping[str, str]) -> str | None:
+    """The shown name of such a setting. A new salt changes the numbers, so the same masks would then mean others."""
+    plain = (shown for name, shown in shown_names(config).items() if shown != name)
+    return next(plain, None) if any(MASK in name for name in config) else None
 
 
 def is_secret_name(name: str) -> bool:

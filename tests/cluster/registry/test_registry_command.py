@@ -16,6 +16,7 @@ import trustme
 
 from barnabas.local.secure.files import access_in
 from barnabas.runtime.settings.properties import read_properties
+from barnabas.service.own_topics import MARKS
 from barnabas.testing.ports import free_base_port
 from barnabas.testing.running import Kafka
 from tests.support.cli.dev_harness import Dev
@@ -33,7 +34,7 @@ def test_a_registry_runs_until_it_is_stopped(barnabas: Kafka, tmp_path: Path) ->
     config.write_text(
         f"listeners=https://127.0.0.1:0\nssl.keystore.location={tmp_path / 'server.pem'}\n"
         f"barnabas.http.users.file={tmp_path / 'users'}\nkafkastore.bootstrap.servers={barnabas.bootstrap}\n"
-        f"barnabas.http.permissions.file={tmp_path / 'permissions'}\n"
+        f"barnabas.http.permissions.file={tmp_path / 'permissions'}\nkafkastore.topic=renamed\n"
     )
     context = ssl.create_default_context()
     authority.configure_trust(context)
@@ -54,6 +55,7 @@ def test_a_registry_runs_until_it_is_stopped(barnabas: Kafka, tmp_path: Path) ->
         finally:
             process.send_signal(signal.SIGTERM)
         assert process.wait() == 0
+    assert [each.key for each in barnabas.records("renamed")] == [MARKS["schemas"]]
 
 
 def test_mistakes_in_the_settings_are_told(tmp_path: Path) -> None:

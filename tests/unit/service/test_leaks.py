@@ -113,3 +113,14 @@ def test_apply_sees_a_new_salt_and_shows_none():
         assert plan(new, unchanged).config == new
         assert "sesame" not in str(plan(new, unchanged).changes)
     assert plan(exported, None).refusals
+
+
+def test_a_masked_salt_never_comes_to_mean_another():
+    secrets = Secrets(SALTED, Plugins())
+    edited = {name: value.replace("c1", "c3") for name, value in secrets.masked().items()}
+    once = secrets.restored(edited)
+    assert Secrets(once, Plugins()).restored(edited) == once
+    mixed = edited | {"column.mask.hash.v2.SHA-256.with.salt.a": "t.a"}
+    with pytest.raises(SettingError, match="all salts"):
+        secrets.restored(mixed)
+    assert plan_connector(WantedConnector(mixed, None), RealConnector(SALTED, "running"), reset_secrets=False).refusals

@@ -14,7 +14,7 @@ from typing import Final
 from barnabas.connect.api import MASK, SettingError
 from barnabas.connect.runtime.plugins import PluginError, Plugins
 from barnabas.runtime.settings.provided_values import hidden, note_provided, provided_for
-from barnabas.service.masking import Masker, forms_of, scrubbed, shown_names
+from barnabas.service.masking import Masker, forms_of, salt_beside_masks, scrubbed, shown_names
 
 _NAMES_A_CLASS: Final = re.compile(r"connector\.class()|(\w+\.converter)|((?:transforms|predicates)\..+)\.type")
 _OF_A_PART: Final = re.compile(r"(?:\w+\.converter|\w+\.override)(?=\.|$)|(?:transforms|predicates)\.[^.]+")
@@ -36,6 +36,8 @@ class Secrets(Masker):
 
     def restored(self, new: Mapping[str, str]) -> dict[str, str]:
         """A new configuration in which masks stand for the values of this one. Raises SettingError."""
+        if salted := salt_beside_masks(new):
+            raise SettingError(salted, "give all salts, or none")
         real = {shown: name for name, shown in shown_names(self.config).items()}
         new = {real.get(name, name): value for name, value in new.items()}
         masked, config = {real[name]: value for name, value in self.masked().items()}, dict(new)

@@ -14,7 +14,7 @@ from typing import Final, Literal, TypeAlias
 
 from barnabas.operations.declared.declaration import WantedConnector
 from barnabas.operations.declared.state import RealConnector
-from barnabas.service.masking import MASK, shown_names
+from barnabas.service.masking import MASK, salt_beside_masks, shown_names
 
 Action: TypeAlias = Literal["pause", "resume", "stop"]
 DIGEST: Final = "barnabas.apply.digest"
@@ -33,6 +33,8 @@ class ConnectorPlan:
 
 
 def plan_connector(wanted: WantedConnector, real: RealConnector | None, *, reset_secrets: bool) -> ConnectorPlan:
+    if salt_beside_masks(wanted.config):
+        return ConnectorPlan(refusals=["give all salts, or none"])
     shown = {name: value for name, value in (real.config if real else {}).items() if name != DIGEST}
     kept = [name for name, value in wanted.config.items() if MASK in value]
     stored = {label: name for name, label in shown_names(shown).items()}
