@@ -179,6 +179,14 @@ def decode(key: bytes | None, value: bytes | None) -> Record | None:
         raise UnreadableRecord(reason) from None
 
 
+def ids_in(key: bytes | None, value: bytes | None) -> LastIds:
+    """The id that an unreadable record has taken, if that much can be read."""
+    try:
+        return LastIds({Subject.read(_text(_object(key)["subject"])).context: _in_range(_object(value)["id"])})
+    except (KeyError, TypeError, ValueError, RecursionError):
+        return LastIds({})
+
+
 def _decode(key: dict[str, Any], value: dict[str, Any] | None) -> Record | None:
     match key["keytype"]:
         case "SCHEMA":

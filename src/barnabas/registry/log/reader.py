@@ -11,7 +11,7 @@ import trio
 
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import UnreadableRecords
-from barnabas.registry.records import UnreadableRecord, decode
+from barnabas.registry.records import UnreadableRecord, decode, ids_in
 from barnabas.registry.settings import SKIP_DAMAGE
 from barnabas.registry.state import State
 from barnabas.runtime.logging import get_logger
@@ -41,6 +41,7 @@ class LogReader(Follower):
                 self.state.replay(found)
         except UnreadableRecord as error:
             self._skip(offset, error)
+            self.state.replay(ids_in(key, value))
 
     def _damaged(self, error: UnreadableRecords) -> None:
         """Skip one offset. Damage covers a whole batch, so this may be needed several times."""

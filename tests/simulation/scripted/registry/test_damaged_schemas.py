@@ -42,6 +42,7 @@ SKIPPED = {
     "a negative id": schema_record(id=-7),
     "an id that no record can have": schema_record(id=1 << 31),
     "a version that is none": (KEY.replace(b'"version":1', b'"version":true'), VALUE),
+    "an imported id, and references that are no list": schema_record(id=5000, references="x"),
     "too deep": (KEY, b"[" * 100_000),
 }
 READ = {
@@ -67,6 +68,7 @@ def test_records_that_make_no_sense() -> None:
         assert new.reader.skipped == len(SKIPPED)
         ids += [await node.register(name) for node, name in ((old, "B"), (new, "C"), (old, "D"))]
         assert ids == sorted(set(ids))
+        assert ids[1] > 5000
 
     play_registry(script)
 
