@@ -69,6 +69,22 @@ def test_lists(user, browser):
     browser.until("/topics", "As of")
 
 
+def test_a_slow_sweep_is_shown_while_the_rights_last(user, request, monkeypatch):
+    clock, read = [0], sweep.read_sizes
+
+    async def slowly(*arguments):
+        clock[0] += 60
+        return await read(*arguments)
+
+    monkeypatch.setattr(trust, "_now", lambda: clock[0])
+    monkeypatch.setattr(sweep, "read_sizes", slowly)
+    browser = request.getfixturevalue("browser")
+    assert browser.until("/topics", "As of").rows()[0][0] == user.name
+    user.lose()
+    clock[0] += 15
+    assert f"/topics/{user.name}" not in browser.get("/topics").html
+
+
 def test_findings(user, request, monkeypatch):
     findings = [Finding(Severity.ERROR, "sample", "topic zebra", "is broken", "", "")]
     monkeypatch.setattr(checkup, "judge", lambda _: list(findings))

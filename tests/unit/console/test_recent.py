@@ -81,6 +81,6 @@ def test_a_kafka_user_gets_no_answer_to_an_old_question():
         assert await recent.get("slow", slow, 3) == 2
         await recent.get("too slow", too_slow, 3)
         await trio.sleep(16)
-        assert "too slow" in (await recent.get("too slow", too_slow, 3)).text
+        assert await recent.get("too slow", too_slow, 3) == 1
 
     with_recent(check, trust=14)

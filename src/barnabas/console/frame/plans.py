@@ -5,15 +5,12 @@ from __future__ import annotations
 import shlex
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Any
 
 from barnabas.console.frame.jobs import Job
 from barnabas.console.settings import ClusterSettings
-from barnabas.protocol.acls import AclOperation
-from barnabas.service.access.permissions import Permission, on_cluster
+from barnabas.service.access.permissions import SEES_CLUSTER, Permission
 from barnabas.service.masking import without_login
-
-_SEES_CLUSTER: Final = on_cluster(AclOperation.DESCRIBE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +39,7 @@ class Plan:
     topics: Sequence[str] = ()
     groups: Sequence[str] = ()
     """The topics and groups that change, so that the next page can show them anew."""
-    shown_with: Permission = _SEES_CLUSTER
+    shown_with: Permission = SEES_CLUSTER
     """What the user needs to see the job."""
 
 

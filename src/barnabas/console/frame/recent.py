@@ -15,7 +15,7 @@ from barnabas.client.admin import Admin
 from barnabas.console.frame.links import Link
 from barnabas.console.frame.plans import Plan
 from barnabas.console.frame.problems import Problem, explain, is_expected
-from barnabas.console.frame.trust import TOO_SLOW, Age
+from barnabas.console.frame.trust import Age
 from barnabas.console.frame.visit import Visit
 from barnabas.runtime.logging import get_logger
 
@@ -29,7 +29,6 @@ _PATIENCE: Final = 1 / 6
 _UNCLAIMED_SECONDS: Final = 60.0
 """How long a slow answer is kept for the page that gave up on it, and will ask again."""
 _MOST_ANSWERS: Final = 64
-_LATE: Final = Problem(f"The cluster has answered, but {TOO_SLOW}.", 503)
 
 
 class NoAnswerYet(Problem):
@@ -88,8 +87,8 @@ class Recent:
 
     async def _ask(self, answer: _Answer, ask: Callable[[Admin], Awaitable[object]], seconds: float) -> None:
         try:
-            value = await ask(self._link.admin)
-            answer.value = value if answer.age.seconds < self._link.trust else _LATE
+            answer.value = await ask(self._link.admin)
+            answer.age.answered()
         except Exception as error:  # to raise it would close the link, and end the jobs of all who share it
             if not is_expected(error):
                 log.exception("a question to the cluster failed")

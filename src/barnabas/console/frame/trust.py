@@ -8,14 +8,17 @@ import trio
 
 TRUST_SECONDS: Final = 14.0
 """For Kafka's users, from the moment of the question. A changed ACL has one more second to reach the brokers."""
-TOO_SLOW: Final = "it is too slow to be sure that you still have the permissions. The `barnabas` command waits longer"
 
 
 class Age:
     """Make one before asking."""
 
     def __init__(self) -> None:
-        self._began: Final = _now()
+        self._began = _now()
+
+    def answered(self) -> None:
+        """The brokers allowed the question, so even a slow answer lasts long enough to be shown."""
+        self._began = max(self._began, _now() - TRUST_SECONDS / 2)
 
     @property
     def seconds(self) -> float:

@@ -11,7 +11,7 @@ import trio
 from barnabas.client.admin import TopicDescription
 from barnabas.client.errors import ClientError
 from barnabas.console.frame import Link, Plan
-from barnabas.console.frame.trust import TOO_SLOW, Age
+from barnabas.console.frame.trust import Age
 from barnabas.console.sweep.rows import GroupRow, Picture
 from barnabas.console.sweep.tally import History
 from barnabas.operations.doctor.causes import Cause, causes
@@ -73,8 +73,8 @@ class Checkup:
             snapshot = await trio.to_thread.run_sync(_snapshot, picture)
             seen = await examine_snapshot(self._link.admin, snapshot, silent=silent)
             self._found = causes(await trio.to_thread.run_sync(judge, seen)), age, history
-            self.failure = TOO_SLOW if age.seconds >= self._link.trust else None
-            self.taken = time.time()
+            self.failure, self.taken = None, time.time()
+            age.answered()
         except ClientError as error:
             self.failure = str(error)
         finally:

@@ -18,6 +18,7 @@ def _start(link: Link) -> Sweep:
 
     link.after_change.append(show_change)
     link.start_soon(sweep.run)
+    link.start_soon(sweep.keep_trust)
     return sweep
 
 

@@ -15,7 +15,7 @@ from barnabas.client.admin import Admin, ClusterDescription, QuorumDescription
 from barnabas.client.admin.cluster import quorum_of, quorum_request
 from barnabas.client.errors import BrokerError, ClientError, TimedOut
 from barnabas.client.metadata import NO_LEADER
-from barnabas.console.frame.trust import TOO_SLOW, Age
+from barnabas.console.frame.trust import Age
 from barnabas.console.sweep.brokers import PATIENCE, Brokers, Pace
 from barnabas.console.sweep.facts import Gap, GroupFacts, Patch, Survey, TopicFacts
 from barnabas.console.sweep.groups import read_groups
@@ -26,6 +26,8 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.describe_quorum import DescribeQuorumResponse
 from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
+from barnabas.service.access.brokers import granted_to
+from barnabas.service.access.permissions import SEES_CLUSTER
 
 INTERVAL: Final = 10.0
 """The least number of seconds between passes."""
@@ -40,19 +42,20 @@ class Sweep:
     """Start `run` in a nursery. All its requests use the login of `admin`."""
 
     def __init__(self, admin: Admin, *, interval: float = INTERVAL, trust: float = inf) -> None:
-        """No picture is shown more than `trust` seconds after its pass began."""
+        """No picture is shown more than `trust` seconds after the brokers last allowed what it has."""
         self._trust: Final = trust
         self._admin: Final = admin
         self._interval: Final = interval
         self._tally = Tally()
         self._tallying: Final = trio.Lock()
-        self._pace: Final = Pace(lambda: self._latest is None or self._waiting > 0 or self._is_fading)
+        self._pace: Final = Pace(lambda: self._latest is None or self._waiting > 0)
         self._survey: Survey | None = None
         self._patches: Final[list[Patch]] = []
         self._waiting = 0
         self._begun = 0
         self._ended = trio.Event()
         self._wanted = trio.Event()
+        self._doubted = trio.Event()
         self._latest: Picture | None = None
         self._age = Age()
         self._counted: tuple[set[str], set[str]] = set(), set()
@@ -73,22 +76,45 @@ class Sweep:
         return History() if self.latest is None else self._tally.history
 
     @property
-    def _is_fading(self) -> bool:
-        return self._age.seconds >= self._trust / 2
-
-    @property
     def age(self) -> float | None:
         """The seconds since the last good picture was taken."""
         return None if self._latest is None else time.time() - self._latest.taken
 
     async def picture(self, patience: float = 3.0) -> Picture | None:
         """The last good picture. Waits at most `patience` seconds if there is none."""
-        if self._is_fading and self._begun == self.passes and self.failure in (None, TOO_SLOW):
-            self.hurry()
-        if self.latest is None and not self.failure:
-            with trio.move_on_after(patience):
+        with trio.move_on_after(patience):
+            if self._age.seconds >= self._trust / 2:
+                self._doubted.set()
+            while self.latest is None and not self.failure:
                 await self._ended.wait()
         return self.latest
+
+    async def keep_trust(self) -> NoReturn:
+        """Run it beside `run`. A pass can take longer than the trust, so pages have the rights checked in between."""
+        while True:
+            await self._doubted.wait()
+            if (survey := self._survey) is not None:
+                age = Age()
+                if not await self._is_still_allowed(survey):
+                    self.hurry()
+                elif survey is self._survey:
+                    self._age = age
+                    age.answered()
+                    self._announce()
+            self._doubted = trio.Event()
+
+    async def _is_still_allowed(self, survey: Survey) -> bool:
+        brokers = self._brokers(survey.cluster, "sweep rights")
+        try:
+            if await granted_to(self._admin.cluster, [SEES_CLUSTER]):  # which lists all groups
+                return not await _is_forbidden(brokers, survey.topics, _with_offsets(survey.groups))
+            return not (survey.disks or survey.quorum or await _is_forbidden(brokers, survey.topics, survey.groups))
+        except ClientError:
+            return False  # the next pass says why
+
+    def _announce(self) -> None:
+        self._ended.set()
+        self._ended = trio.Event()
 
     def hurry(self) -> None:
         """Begin the next pass as soon as possible."""
@@ -120,12 +146,11 @@ class Sweep:
             began = trio.current_time()
             try:
                 is_whole = await self._pass()
-                self.failure = TOO_SLOW if self.latest is None else None
+                self.failure = None
             except ClientError as error:
                 self.failure, is_whole = str(error), False
             self.passes += 1
-            self._ended.set()
-            self._ended = trio.Event()
+            self._announce()
             cost = trio.current_time() - began if is_whole else 0.0  # waiting for a dead broker costs nothing
             pause = _SECOND_PASS_AFTER if self.passes == 1 else max(self._interval, cost * _TIMES_ITS_COST)
             with trio.move_on_after(min(pause, _LONGEST_PAUSE)):
@@ -159,7 +184,8 @@ class Sweep:
         taken = time.time()
         disks = await read_sizes(brokers, topics)
         quorum = await self._quorum(cluster, brokers)
-        if self._trust < inf and await self._has_lost_rights(brokers, topics, groups):
+        gone = self._counted[0].difference(topics), self._counted[1] - _with_offsets(groups)
+        if self._trust < inf and await _is_forbidden(brokers, *gone):
             self._tally = Tally()
         elif self._survey is not None:
             groups = _unanswered(self._survey.groups, groups, complete, brokers, topics) | groups
@@ -175,20 +201,6 @@ class Sweep:
             await self._publish(survey, record=True)
             self._age = age
         return not brokers.silent
-
-    async def _has_lost_rights(
-        self, brokers: Brokers, topics: Collection[str], groups: Mapping[str, GroupFacts]
-    ) -> bool:
-        """Whether something has left the lists because it is forbidden now."""
-        codes: set[int] = set()
-        if gone := sorted(self._counted[0].difference(topics)):
-            named = [MetadataRequest.MetadataRequestTopic(name=name) for name in gone]
-            request = MetadataRequest(topics=named, allow_auto_topic_creation=False)
-            codes.update(each.error_code for each in (await brokers.ask_any(request, MetadataResponse)).topics)
-        if gone := sorted(self._counted[1] - _with_offsets(groups)):
-            found = await brokers.ask_any(FindCoordinatorRequest(coordinator_keys=gone), FindCoordinatorResponse)
-            codes.update(each.error_code for each in found.coordinators)
-        return bool(codes & {ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.GROUP_AUTHORIZATION_FAILED})
 
     async def _quorum(self, cluster: ClusterDescription, brokers: Brokers) -> QuorumDescription | None:
         """This has a connection of its own, because a broker that waits for a controller is not silent."""
@@ -227,6 +239,19 @@ class Sweep:
     async def _publish(self, survey: Survey, *, record: bool) -> None:
         self._latest = await self._pace.run(self._tally.picture(survey, record=record))
         self._survey = survey
+
+
+async def _is_forbidden(brokers: Brokers, topics: Collection[str], groups: Collection[str]) -> bool:
+    """Whether any of them is."""
+    codes: set[int] = set()
+    if topics:
+        named = [MetadataRequest.MetadataRequestTopic(name=name) for name in sorted(topics)]
+        request = MetadataRequest(topics=named, allow_auto_topic_creation=False)
+        codes.update(each.error_code for each in (await brokers.ask_any(request, MetadataResponse)).topics)
+    if groups:
+        found = await brokers.ask_any(FindCoordinatorRequest(coordinator_keys=sorted(groups)), FindCoordinatorResponse)
+        codes.update(each.error_code for each in found.coordinators)
+    return bool(codes & {ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.GROUP_AUTHORIZATION_FAILED})
 
 
 def _with_offsets(groups: Mapping[str, GroupFacts]) -> set[str]:

@@ -44,3 +44,6 @@ class AccessError(Exception):
         super().__init__(message)
         self.status: Final = status
         self.headers: Final = dict(headers or {})
+
+
+SEES_CLUSTER: Final = on_cluster(AclOperation.DESCRIBE)
