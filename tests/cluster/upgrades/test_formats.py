@@ -110,7 +110,7 @@ async def ask_registry(network, method, path, body=None):
     content = b"" if body is None else json.dumps(body).encode()
     request = Request(method, path, [("Content-Type", "application/json")], content)
     with closing(await network.connect("127.0.0.1", 8081)) as transport:
-        return json.loads((await exchange(transport, "registry", request)).body)
+        return json.loads((await exchange(transport, "127.0.0.1", request)).body)
 
 
 @pytest.mark.parametrize("site", formats(since=2), indirect=True)
