@@ -59,7 +59,7 @@ _AROUND_REFERENCES: Final = {
 }
 """The forms in which a secret setting has nothing secret beside its references, by the end of its name."""
 _SCHEME: Final = re.compile(r"^(?:Bearer|Basic|Token|ApiKey) ", re.IGNORECASE)
-_SHORTEST: Final = 3
+_SHORTEST_IN_WORDS: Final = 3
 _SALTED: Final = re.compile(r"(.*?\.with\.salt\.)(.+)", re.DOTALL)
 
 
@@ -90,7 +90,7 @@ class Masker:
                 parts = [value[start:end] for start, end in (*spans, *_spans_in(value))]
                 found += [*parts, *(_SCHEME.sub("", part) for part in parts)]
                 found += [value.partition(":")[2]] if self.is_secret(name) else []
-        secrets = (each for each in map(str.strip, found) if len(each) >= _SHORTEST and not _is_public(_blanked(each)))
+        secrets = (each for each in map(str.strip, found) if not _is_public(_blanked(each)))
         return {form for secret in secrets if secret != MASK for form in forms_of(secret)}
 
     def references(self) -> Iterator[tuple[str, bool]]:
@@ -144,7 +144,10 @@ def forms_of(secret: str) -> set[str]:
 def scrubbed(text: str, secrets: Iterable[str]) -> str:
     """The text with a mask for each of them."""
     for secret in sorted(secrets, key=len, reverse=True):
-        text = text.replace(secret, MASK)
+        if len(secret) >= _SHORTEST_IN_WORDS:
+            text = text.replace(secret, MASK)
+        elif secret:
+            text = re.sub(rf"(?<!\w){re.escape(secret)}(?!\w)", MASK, text)
     return text
 
 

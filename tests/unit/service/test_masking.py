@@ -83,3 +83,7 @@ def test_the_topics_of_services_are_told_from_those_of_users():
     assert not has_service_records([b"task-1", b"task-2", None], [b'{"title":"wash up"}', None, b""])
     offset = [b'["a",{"file":"b"}]'], [b'{"position":1}']
     assert (has_service_records(*offset), has_service_records(*offset, offsets=False)) == (True, False)
+
+
+def test_a_tiny_password_is_hidden_where_it_stands_alone():
+    assert Masker({"password": "an"}).scrubbed("cannot use 'an'") == f"cannot use '{MASK}'"
