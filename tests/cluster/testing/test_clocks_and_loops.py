@@ -27,8 +27,8 @@ LOOPS = pytest.mark.parametrize("loop", ["asyncio", "trio"])
 
 @FREEZERS
 @pytest.mark.parametrize("at", [PAST, FUTURE], ids=["past", "future"])
+@pytest.mark.barnabas(topics={"orders": {"retention_ms": -1}})  # retention follows the frozen clock
 def test_records_with_frozen_and_real_times_arrive(barnabas, freeze, at):
-    barnabas.create_topic("orders", 1, retention_ms=-1)  # retention follows the frozen clock
     with Producer(barnabas.bootstrap) as producer, freeze(at):
         other, errors = ConfluentProducer({"bootstrap.servers": barnabas.bootstrap}), []
         other.produce("orders", b"real", on_delivery=lambda error, _: errors.append(error))
